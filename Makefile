@@ -522,7 +522,7 @@ instructions: bench-binaries ## count a node's instructions per request with cal
 quality-routing: bench-binaries .venv/ready ## only the accuracy of learned routing (DATA=folder)
 	$(BENCH_BIN)/quorate-bench quality routing $(DATA)
 	QUORATE_BIN=$(BENCH_BIN)/quorate ROUTING_EXAMPLES=$(DATA)/routing/mmlu.jsonl.gz \
-	  .venv/bin/python -m pytest -rP tests/learning/test_online.py
+	  .venv/bin/python -m pytest -rP --maxfail=99 tests/learning
 
 .PHONY: quality-budgets
 quality-budgets: bench-binaries .venv/ready ## only what small budgets buy in a simulated working day (SEED=1, a few minutes)

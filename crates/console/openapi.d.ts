@@ -1070,6 +1070,7 @@ export interface components {
         };
         LearningReport: {
             best_target: string;
+            checked_share: number;
             confidence: number;
             curve: components["schemas"]["CurvePoint"][];
             examples: number;
@@ -1082,6 +1083,7 @@ export interface components {
             shadow: boolean;
             state: string;
             summary: string;
+            targets: components["schemas"]["TargetUsage"][];
             totals: components["schemas"]["LearningSpend"];
             version?: number | null;
             versions: components["schemas"]["RouterSummary"][];
@@ -1089,15 +1091,23 @@ export interface components {
         };
         LearningSpend: {
             cheaper_requests: number;
+            control_conversations: number;
             cost_usd: string;
             failed_samples: number;
             last_failure?: string | null;
             learning_cost_usd: string;
             net_saved_usd: string;
+            no_saving_requests: number;
+            paced_requests: number;
+            paced_saved_usd: string;
             requests: number;
+            routed_conversations: number;
             samples: number;
+            saved_high_usd?: string | null;
+            saved_low_usd?: string | null;
             saved_usd: string;
             shadow_saved_usd: string;
+            unfamiliar_requests: number;
         };
         Levels: {
             max: number;
@@ -2631,6 +2641,11 @@ export interface components {
             priority?: number | null;
             tags: components["schemas"]["Tags"];
             weight: number;
+        };
+        TargetUsage: {
+            cache_hit_rate?: number | null;
+            model: string;
+            output_ratio: number;
         };
         Team: {
             allowed_models?: components["schemas"]["RouteName"][] | null;

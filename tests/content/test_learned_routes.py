@@ -159,9 +159,48 @@ def test_a_conversation_moves_only_for_quality_or_when_that_pays(route):
         return route.outcome(messages=messages)
 
     route.train()
-    assert second_turn(HARD, EASY, "short") == ("cheap", "predicted")
-    assert second_turn(HARD, EASY, "long " * 20_000) == ("strong", "conversation")
+    new_task = f"{EASY} " * 4
+    assert second_turn(HARD, new_task, "short") == ("cheap", "predicted")
+    assert second_turn(HARD, new_task, "long " * 20_000) == ("strong", "conversation")
     assert second_turn(EASY, HARD, "long " * 20_000) == ("strong", "predicted")
+    assert [second_turn(it, "Yes, go ahead.", "Shall I?")[0] for it in (EASY, HARD)] == ["cheap", "strong"]
+
+
+def test_the_task_is_found_in_the_system_prompt_of_every_api_and_other_traffic_is_unfamiliar(route):
+    lines = [json.loads(it) for it in route.examples().splitlines()]
+    examples = "\n".join(json.dumps(it | {"system": it["prompt"], "prompt": f"It is about item {n}."}) for n, it in enumerate(lines))
+    route.admin.made_known(route.admin.call("POST", f"{route.path}/train", {"examples": examples}))
+    node, question = route.cluster.nodes[0], {"role": "user", "content": "It is about item 999."}
+    bodies = {
+        "/v1/chat/completions": lambda task: {"messages": [{"role": "developer", "content": task}, question]},
+        "/v1/messages": lambda task: {"system": [{"type": "text", "text": task}], "messages": [question], "max_tokens": 9},
+        "/v1/responses": lambda task: {"instructions": task, "input": question["content"], "store": False},
+    }
+
+    def models(path):
+        responses = (post(node, route.key, path, {"model": route.name, **bodies[path](it)}) for it in (EASY, HARD))
+        return [it.headers["x-quorate-model"] for it in responses]
+
+    # The node first has to see that both system prompts recur.
+    for path in [*bodies] * 2:
+        models(path)
+    assert [models(path) for path in bodies] == [[route.names["cheap"], route.names["strong"]]] * 3
+    for number in range(10):
+        assert route.outcome(f"Wie viele Äpfel hat Bauer Nummer {number}?") == ("strong", "unfamiliar")
+    report = route.report(unfamiliar_requests=10)
+    assert "cannot learn them" in report["warnings"][1] and "confidence" not in report["summary"]
+
+
+def test_a_control_group_stays_on_the_best_target_and_bounds_the_saving(route):
+    route.train()
+    chosen = []
+    while route.report(requests=len(chosen))["totals"]["saved_low_usd"] is None and len(chosen) < 2_000:
+        chosen += [content(route.chat(node=number % 3)) for number in range(150)]
+    totals = route.report()["totals"]
+    assert [totals["routed_conversations"], totals["control_conversations"]] == [chosen.count(it) for it in ("cheap", "strong")]
+    low, saved, high = micro_usd(route.report(), "saved_low", "saved", "saved_high")
+    assert low <= saved == 180 * chosen.count("cheap") <= high and len(chosen) > 150
+    assert f"with {chosen.count('strong')} at {route.names['strong']}" in done(route.cluster, "route", "report", route.name).stdout
 
 
 def test_a_tool_loop_stays_on_its_target_on_every_node_although_the_router_changes(route):
@@ -231,9 +270,11 @@ def test_requests_that_must_not_be_copied_are_not_sampled(route):
         {"enable_code_interpreter": True},
     ):
         content(route.chat("private", **fields))
+        content(route.chat("private", **fields))
     route.chat()
-    route.report(requests=7, samples=1, failed_samples=0)
+    report = route.report(requests=12, samples=1, failed_samples=0)
     assert [len(it.received) for it in (route.cheap, route.judge)] == [1, 1]
+    assert report["checked_share"] == pytest.approx(1 / 11) and "91% of recent requests is not checked" in report["warnings"][0]
 
 
 def test_a_failed_judge_and_a_spent_budget_teach_nothing(route):
@@ -279,6 +320,7 @@ def test_a_budget_ahead_of_its_calendar_lowers_only_its_own_floor(route):
     route.admin.made_known(route.admin.call("POST", "/apply", {"budgets": [{"subject": subject, **budget}], "spent": {subject: "99"}}))
     assert route.outcome(HARD, key=key) == ("cheap", "pacing")
     assert route.outcome(HARD, key=route.admin.key(owner=owner)) == ("strong", "predicted")
+    assert micro_usd(route.report(requests=3, paced_requests=1), "paced_saved") == [180]
 
 
 def test_samples_that_keep_failing_are_reported(route):

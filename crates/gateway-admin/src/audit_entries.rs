@@ -1,7 +1,7 @@
 //! Describes catalogue changes for the audit log, by the fields that they change. Pure.
 
 use quorate_audit::Change as Described;
-use quorate_catalog::internal::{AgentLoginEdit, ExtraChanges, PriceEdit, Spec};
+use quorate_catalog::internal::{AgentLoginEdit, DetailChange, DetailEdit, ExtraChanges, PriceEdit, Spec};
 use quorate_catalog::learning::LearningEdit;
 use quorate_catalog::{
     AccessChange, Catalog, Change, Expected, GuardrailSpec, KeySpec, McpEdit, McpServerSpec, ModelSpec,
@@ -118,8 +118,15 @@ pub(crate) fn catalog_changes(catalog: &Catalog, changes: &[Change], extra: &Ext
     of_objects
         .chain(cluster_change(catalog, extra))
         .chain(extra.prices.as_ref().filter(|edit| !edit.is_part).and_then(|edit| price_edit(catalog, edit)))
+        .chain(extra.learning.as_deref().and_then(uploaded_examples))
         .chain(extra.agent_login.as_ref().and_then(|(id, edit)| agent_login_edit(catalog, *id, edit)))
         .collect()
+}
+
+/// Describes a file of examples when it takes effect.
+fn uploaded_examples(DetailChange { route, edit, .. }: &DetailChange) -> Option<Described> {
+    let takes_effect = matches!(edit, DetailEdit::Cover { upload: Some(_), .. });
+    takes_effect.then(|| action("upload examples of", format!("route {route}"), &Value::Null))
 }
 
 /// Describes the start or the end of an agent's login. Its refreshes would fill the audit log.

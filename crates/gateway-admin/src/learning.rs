@@ -3,4 +3,5 @@
 pub(crate) mod endpoints;
 pub(crate) mod report;
 mod route_snapshot;
+mod summary;
 pub(crate) mod upkeep;

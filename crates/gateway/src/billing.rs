@@ -46,4 +46,4 @@ pub(crate) use reserve::Reserver;
 pub(crate) use reserve_provider_budgets::{BUSY, NO_TURN_COOLDOWN, background_demand};
 pub(crate) use settle_attempt::{Settler, WithoutUsage};
 pub(crate) use token_counter::CountTimeout;
-pub(crate) use usage_to_cost::{Pricing, chat_cost, with_unasked_search};
+pub(crate) use usage_to_cost::{Pricing, by_class, chat_cost, with_unasked_search};

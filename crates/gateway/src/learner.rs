@@ -6,6 +6,7 @@ mod reports;
 pub(crate) use recent_requests::{RatedRequest, RecentRequests, hint_key};
 pub(crate) use reports::{Reports, RouteEpoch};
 
+use quorate_routing::internal::{ControlDraw, Templates};
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 
@@ -16,12 +17,19 @@ const SAMPLES_MAX: usize = 32;
 pub(crate) struct Learner {
     pub(crate) recent: RecentRequests,
     pub(crate) reports: Reports,
+    pub(crate) templates: Templates,
+    pub(crate) control: ControlDraw,
     pub(crate) sample_slots: Arc<Semaphore>,
 }
 
 impl Default for Learner {
     fn default() -> Self {
-        let sample_slots = Arc::new(Semaphore::new(SAMPLES_MAX));
-        Self { recent: RecentRequests::default(), reports: Reports::default(), sample_slots }
+        Self {
+            recent: RecentRequests::default(),
+            reports: Reports::default(),
+            templates: Templates::default(),
+            control: ControlDraw::default(),
+            sample_slots: Arc::new(Semaphore::new(SAMPLES_MAX)),
+        }
     }
 }

@@ -21,6 +21,8 @@ mod classify_attempt_failure;
 mod deprecated_rust_aliases;
 mod difficulty;
 mod failover_plan;
+#[doc(hidden)]
+pub mod internal;
 mod latency_average;
 pub mod learned;
 mod load_balancing_order;

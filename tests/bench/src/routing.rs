@@ -36,7 +36,7 @@ pub(crate) async fn measure(
     upstream: SocketAddr,
     goals: &mut Goals,
 ) -> Result<String> {
-    let router = two_targets::fit(&two_targets::parse(&generate(EXAMPLES, two_targets::NAMES))?)?;
+    let fitted = two_targets::fit(&two_targets::parse(&generate(EXAMPLES, two_targets::NAMES))?)?;
     let mut section = "\n### Learned routing\n\n\
         | request | CPU µs, ordered | learned | difference, in small requests | decision alone, µs |\n\
         |---|---|---|---|---|\n"
@@ -45,7 +45,7 @@ pub(crate) async fn measure(
     for case in cases() {
         eprintln!("bench: {}", case.name);
         let [ordered, learned] = cpu_micros(plan, binary, upstream, &case).await?;
-        let alone = decision::micros(&router, case.api, &case.body)?;
+        let alone = decision::micros(&fitted, case.api, &case.body)?;
         let (small, bookkeeping) = *first.get_or_insert((ordered, (learned - ordered - alone).max(0.0)));
         let share = (learned - ordered) / small;
         writeln!(section, "| {} | {ordered:.0} | {learned:.0} | {share:.2} | {alone:.1} |", case.name)?;
@@ -65,16 +65,20 @@ pub(crate) async fn learn(leader: &mut Administrator, route: &str, is_paced: boo
     let learning = if is_paced { json!({ "pacing_quality_min": 0.4 }) } else { json!({}) };
     let settings = json!({ "strategy": "learned", "quality_min": 0.5, "learning": learning });
     add_strong_target(leader, route, settings).await?;
-    let examples = json!({ "examples": generate(EXAMPLES, [&format!("{route}-model"), "strong"]) });
+    let cheap = format!("{route}-model");
+    // A router sends only familiar prompts to the cheap target.
+    let familiar = json!({ "prompt": small_prompt(), "scores": { &cheap: 1, "strong": 1 } });
+    let examples = generate(EXAMPLES, [&cheap, "strong"]) + &format!("{familiar}\n").repeat(EXAMPLES);
+    let examples = json!({ "examples": examples });
     let report = leader.call("POST", &format!("/learned-routes/{route}/train"), &examples).await?;
     ensure!(report["expected"]["best_share"] == 0.0, "the router is not as expected: {}", report["summary"]);
     Ok(())
 }
 
-/// The provider does not know this model, so a request to it fails.
+/// The provider serves this model as it serves the cheap one.
 async fn add_strong_target(leader: &mut Administrator, name: &str, mut route: Value) -> Result<()> {
     let model = json!({
-        "name": "strong", "upstream_model": "strong",
+        "name": "strong", "upstream_model": format!("upstream-{name}"),
         "provider": if name == NATIVE.model { "messages" } else { "instant" },
         "price": { "input": "10", "output": "20" }, "context_tokens": 2_000_000, "output_tokens_max": 4_096,
     });
@@ -115,7 +119,8 @@ async fn cpu_micros(plan: &Plan, binary: &Path, upstream: SocketAddr, case: &Cas
     let mut leader = learned.leader.connect_again().await?;
     let totals =
         leader.call("GET", &format!("/learned-routes/{route}"), &Value::Null).await?["totals"].take();
-    let is_routed = totals["requests"].as_u64() > Some(0) && totals["requests"] == totals["cheaper_requests"];
-    ensure!(is_routed, "{}: the router did not choose every target: {totals}", case.name);
+    // The control group stays at the strong target.
+    let [all, cheaper] = ["requests", "cheaper_requests"].map(|it| totals[it].as_u64().unwrap_or(0));
+    ensure!(cheaper > all * 9 / 10, "{}: the router did not choose the cheap target: {totals}", case.name);
     Ok(sums.map(|it| it.cpu() * 1_000.0))
 }

@@ -1,7 +1,7 @@
 //! Shows, trains and rolls back a learned route.
 
 use super::report::report;
-use super::route_snapshot::RouteSnapshot;
+use super::route_snapshot::{Occasion, RouteSnapshot};
 use crate::auth::caller::Administrator;
 use crate::auth::extractors::ConsistentReader;
 use crate::error::AdminError;
@@ -11,8 +11,11 @@ use crate::responses::LearningReport;
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
+use quorate_catalog::Change;
+use quorate_catalog::internal::{DetailEdit, ExtraChanges, LEVEL_OPTIONS};
 use quorate_catalog::learning::{LearningEdit, RouteLearning};
 use quorate_domain::Name;
+use quorate_routing::internal::parse_tasks;
 use quorate_routing::learned::parse_examples;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -21,12 +24,12 @@ use std::sync::Arc;
 /// The largest body of [`train`].
 pub(crate) const TRAINING_BYTES_MAX: usize = 64 << 20;
 /// Keeps a log entry below a megabyte.
-const EXAMPLES_PER_ENTRY: usize = 500;
+const EXAMPLES_PER_ENTRY: usize = 200;
 
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct TrainingRequest {
-    /// JSON lines with `prompt`, and `scores` by target. They replace the examples of an earlier file.
+    /// JSON lines with `prompt`, `scores` by target, and optionally `system`. They replace the examples of an earlier file.
     examples: Option<String>,
 }
 
@@ -54,9 +57,14 @@ pub(crate) async fn train(
     let TrainingRequest { examples } = body.read()?;
     admin.catch_up().await?;
     let route = find(&admin, &name)?;
-    let edits = route.compute(move |route| training_edits(route, examples.as_deref())).await?;
-    for edit in edits.map_err(|problem| AdminError::Request(format!("{problem}; nothing was changed")))? {
-        admin.commit_catalog(&caller, vec![route.change(edit)]).await?;
+    let (upload, has_details) =
+        (u64::from_le_bytes(crate::random::bytes()?), admin.require_level(LEVEL_OPTIONS).is_ok());
+    let commands =
+        route.compute(move |route| training_commands(route, examples.as_deref(), upload, has_details));
+    let commands =
+        commands.await?.map_err(|problem| AdminError::Request(format!("{problem}; nothing was changed")))?;
+    for (change, extra) in commands {
+        admin.commit_extended(&caller, Vec::from_iter(change), &extra).await?;
     }
     current_report(&admin, &name)
 }
@@ -80,24 +88,41 @@ pub(crate) async fn roll_back(
 }
 
 /// Fits the router before anything is stored, so that a file that gives none changes nothing.
-fn training_edits(mut route: RouteSnapshot, file: Option<&str>) -> Result<Vec<LearningEdit>, String> {
-    let mut edits = Vec::new();
+///
+/// The file's parts take effect together with the router, in the last command. Below level 5 they cannot wait, so
+/// there the router comes first, and the leader fits none to a part of the file.
+fn training_commands(
+    mut route: RouteSnapshot,
+    file: Option<&str>,
+    upload: u64,
+    has_details: bool,
+) -> Result<Vec<(Option<Change>, ExtraChanges)>, String> {
+    let mut commands = Vec::new();
     if let Some(file) = file {
         let targets: Vec<_> = route.state.targets.iter().map(|target| target.name.as_str()).collect();
-        let examples = parse_examples(file, &targets)?;
+        let examples =
+            if has_details { parse_tasks(file, &targets) } else { parse_examples(file, &targets) }?;
         if examples.is_empty() {
             return Err("the file has no examples".to_owned());
         }
-        for (index, part) in examples.chunks(EXAMPLES_PER_ENTRY).enumerate() {
-            edits.push(LearningEdit::Upload { is_first: index == 0, examples: part.to_vec() });
+        for (part, offset) in examples.chunks(EXAMPLES_PER_ENTRY).zip((0..).step_by(EXAMPLES_PER_ENTRY)) {
+            let examples = part.to_vec();
+            commands.push(if has_details {
+                (None, route.detail_change(DetailEdit::Stage { upload, offset, examples }))
+            } else {
+                (
+                    Some(route.change(LearningEdit::Upload { is_first: offset == 0, examples })),
+                    ExtraChanges::default(),
+                )
+            });
         }
         Arc::make_mut(&mut route.state).upload(true, examples);
     }
     let kept = if route.state.active.is_some() { "its router" } else { "its best target" };
-    let router = route.fit().map_err(|problem| format!("{problem}, so the route keeps {kept}"))?;
-    // The router comes first, so that the leader fits none to a part of the file.
-    edits.insert(0, LearningEdit::Publish { after: None, router });
-    Ok(edits)
+    let fitted = route.fit(Occasion::Training(file.map(|_| upload)), has_details);
+    let (publish, extra) = fitted.map_err(|problem| format!("{problem}, so the route keeps {kept}"))?;
+    commands.insert(if has_details { commands.len() } else { 0 }, (Some(publish), extra));
+    Ok(commands)
 }
 
 fn find(admin: &Admin, name: &str) -> Result<RouteSnapshot, AdminError> {

@@ -1,21 +1,22 @@
 //! The report of what a route has learned, and what that has saved.
 
 use super::route_snapshot::RouteSnapshot;
-use super::upkeep::describe;
+use super::summary::Summary;
 use crate::json_response;
-use crate::responses::{CurvePoint, LearningReport, LearningSpend, RouterSummary};
+use crate::responses::{CurvePoint, LearningReport, LearningSpend, RouterSummary, TargetUsage};
 use quorate_catalog::Fraction;
-use quorate_catalog::learning::{LearningTotals, ListPrice, OperatingPoint, RouterVersion};
+use quorate_catalog::internal::{Measure, Observations};
+use quorate_catalog::learning::{LearningTotals, OperatingPoint, RouterVersion, TargetIdentity};
 use quorate_domain::NanoUsd;
+use quorate_routing::internal::Comparison;
 use quorate_routing::learned::CONFIDENCE;
 
 pub(super) fn report(snapshot: &RouteSnapshot, has_budget: bool) -> LearningReport {
     let (route, state) = (&snapshot.route.spec, &snapshot.state);
     let (policy, floor) = (route.learning_policy(), route.quality_floor().get());
     let router = state.active_version().map(|version| &version.router);
-    let best =
-        router.map_or_else(|| ListPrice::dearest(snapshot.prices.iter().copied()), |router| router.best);
-    let best_target = state.targets[best].name.to_string();
+    let best_target = state.targets[snapshot.with_costs(|costs| costs.best)].name.to_string();
+    let summary = Summary { snapshot, has_budget, best: &best_target };
     let expected = router.and_then(|router| router.point_for(floor)).map(point);
     let mut curve: Vec<_> = router.iter().flat_map(|router| &router.curve).map(point).collect();
     curve.dedup();
@@ -35,8 +36,10 @@ pub(super) fn report(snapshot: &RouteSnapshot, has_budget: bool) -> LearningRepo
             (None, None) => "learning",
         }
         .to_owned(),
-        summary: summary(snapshot, &best_target, expected.as_ref()),
-        warnings: warnings(snapshot, has_budget),
+        summary: summary.text(expected.as_ref()),
+        warnings: summary.warnings(),
+        checked_share: summary.checked_share(),
+        targets: targets(snapshot),
         shadow: policy.shadow,
         best_target,
         quality_min: floor,
@@ -49,49 +52,22 @@ pub(super) fn report(snapshot: &RouteSnapshot, has_budget: bool) -> LearningRepo
         expected,
         curve,
         versions: state.versions.iter().rev().map(|version| describe_version(version)).collect(),
-        totals: spend(&state.totals),
+        totals: spend(&state.totals, &snapshot.details.total),
     }
 }
 
-fn summary(snapshot: &RouteSnapshot, best: &str, expected: Option<&CurvePoint>) -> String {
-    let go = if snapshot.route.spec.learning_policy().shadow { "would go" } else { "go" };
-    let Some(expected) = expected else {
-        let cause = snapshot
-            .training()
-            .err()
-            .map_or_else(|| "a router is being fitted".to_owned(), |it| it.to_string());
-        let retreat =
-            snapshot.state.retreat.map(|it| format!(" The route has retreated: {}.", describe(it.cause)));
-        return format!("All requests {go} to {best}, because {cause}.{}", retreat.unwrap_or_default());
+fn targets(snapshot: &RouteSnapshot) -> Vec<TargetUsage> {
+    let has_reads = |index| {
+        snapshot.details.recent.targets.get(&index).is_some_and(|it| it.get(Measure::CacheReads).count > 0)
     };
-    if expected.best_share >= 1.0 {
-        return format!(
-            "All requests {go} to {best}, because no cheaper target is known to keep the quality floor."
-        );
-    }
-    let [share, quality, low, confidence] =
-        [expected.best_share, expected.quality, expected.quality_low, CONFIDENCE].map(|it| it * 100.0);
-    format!(
-        "About {share:.0}% of requests {go} to {best}. That keeps {quality:.1}% of its quality, and at least \
-         {low:.1}% with {confidence:.0}% confidence."
-    )
-}
-
-fn warnings(snapshot: &RouteSnapshot, has_budget: bool) -> Vec<String> {
-    let (name, policy) = (&snapshot.route.spec.name, snapshot.route.spec.learning_policy());
-    let unsampled = match &policy.judge_route {
-        None => Some("learning.judge_route is not set".to_owned()),
-        Some(_) if policy.sample_rate == Fraction::percent(0) => Some("learning.sample_rate is 0".to_owned()),
-        Some(_) if !has_budget => Some(format!("there is no budget for learning:{name}")),
-        Some(_) => snapshot.lasting_failure().cloned(),
-    };
-    let unsampled = unsampled
-        .map(|it| format!("The route neither learns from traffic nor checks its quality, because {it}."));
-    let pinned = snapshot
-        .state
-        .is_pinned
-        .then(|| "No newer version is fitted until the route is trained again.".to_owned());
-    unsampled.into_iter().chain(pinned).collect()
+    snapshot.with_costs(|costs| {
+        let usage = |(index, target): (usize, &TargetIdentity)| TargetUsage {
+            model: target.name.to_string(),
+            output_ratio: costs.output_ratio(index),
+            cache_hit_rate: has_reads(index).then(|| costs.cache_hit_rate(index)),
+        };
+        snapshot.state.targets.iter().enumerate().map(usage).collect()
+    })
 }
 
 fn point(point: &OperatingPoint) -> CurvePoint {
@@ -104,17 +80,34 @@ fn point(point: &OperatingPoint) -> CurvePoint {
     }
 }
 
-fn spend(totals: &LearningTotals) -> LearningSpend {
+fn spend(totals: &LearningTotals, observed: &Observations) -> LearningSpend {
     let signed =
         |nanos: i64| format!("{}{}", if nanos < 0 { "-" } else { "" }, NanoUsd::new(nanos.unsigned_abs()));
+    let comparison = Comparison::of(observed);
+    // The saving from before level 5 has no control group.
+    let with_earlier = |saving: f64| {
+        totals.saved_nano_usd.saturating_sub(comparison.estimate()).saturating_add(saving as i64)
+    };
+    let (saved, interval) = (with_earlier(comparison.saving()), comparison.interval());
+    let [routed, control] = comparison.conversations().map(i64::unsigned_abs);
+    let [unfamiliar, no_saving, paced] =
+        [Measure::Unfamiliar, Measure::NoSaving, Measure::Paced].map(|it| observed.route.get(it));
     LearningSpend {
         requests: totals.requests,
         cheaper_requests: totals.cheaper_requests,
         cost_usd: NanoUsd::new(totals.cost_nano_usd).to_string(),
-        saved_usd: signed(totals.saved_nano_usd),
+        saved_usd: signed(saved),
+        saved_low_usd: interval.map(|it| signed(with_earlier(it.low))),
+        saved_high_usd: interval.map(|it| signed(with_earlier(it.high))),
+        routed_conversations: routed,
+        control_conversations: control,
+        unfamiliar_requests: unfamiliar.total.unsigned_abs(),
+        no_saving_requests: no_saving.total.unsigned_abs(),
+        paced_requests: paced.count.unsigned_abs(),
+        paced_saved_usd: signed(paced.total),
         shadow_saved_usd: signed(totals.shadow_saved_nano_usd),
         learning_cost_usd: NanoUsd::new(totals.learning_nano_usd).to_string(),
-        net_saved_usd: signed(totals.saved_nano_usd.saturating_sub_unsigned(totals.learning_nano_usd)),
+        net_saved_usd: signed(saved.saturating_sub_unsigned(totals.learning_nano_usd)),
         samples: totals.samples,
         failed_samples: totals.failed_samples,
         last_failure: totals.last_failure.clone(),

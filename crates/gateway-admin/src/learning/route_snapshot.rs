@@ -1,9 +1,11 @@
 //! A copy of one learned route, on which slow work can run without the catalogue's lock.
 
 use crate::error::AdminError;
+use quorate_catalog::internal::{Coverage, DetailChange, DetailEdit, ExtraChanges, LearningDetails};
 use quorate_catalog::learning::{LearningEdit, ListPrice, RouteLearning, Router};
-use quorate_catalog::{Catalog, Change, Route};
+use quorate_catalog::{Catalog, Change, Model, Route};
 use quorate_domain::Name;
+use quorate_routing::internal::CostModel;
 use quorate_routing::learned::{NoFit, Training};
 use std::sync::Arc;
 
@@ -12,7 +14,18 @@ use std::sync::Arc;
 pub(super) struct RouteSnapshot {
     pub(super) route: Arc<Route>,
     pub(super) state: Arc<RouteLearning>,
+    pub(super) details: Arc<LearningDetails>,
     pub(super) prices: Vec<ListPrice>,
+    models: Vec<Arc<Model>>,
+}
+
+/// Who asks for a new router, and with what.
+#[derive(Clone, Copy)]
+pub(super) enum Occasion {
+    /// The leader, because the evidence or the prices have changed.
+    Upkeep,
+    /// An operator, with the id of an uploaded file if there is one.
+    Training(Option<u64>),
 }
 
 impl RouteSnapshot {
@@ -27,7 +40,8 @@ impl RouteSnapshot {
             return Err(AdminError::Request(format!("route {name} does not learn: {advice}")));
         };
         let prices = models.iter().map(|model| ListPrice::of(&model.spec.price)).collect();
-        Ok(Self { route, state: Arc::clone(state), prices })
+        let details = catalog.learning_details().get(name).cloned().unwrap_or_default();
+        Ok(Self { route, state: Arc::clone(state), details, prices, models })
     }
 
     pub(super) fn all(catalog: &Catalog) -> Vec<Self> {
@@ -45,8 +59,40 @@ impl RouteSnapshot {
         Training::new(&self.state, self.prices.clone(), self.route.spec.learning_policy().judge_error_rate)
     }
 
-    pub(super) fn fit(&self) -> Result<Box<Router>, NoFit> {
-        self.training().map(|training| Box::new(training.fit()))
+    /// Returns the coverage of the router in use, if it has one.
+    pub(super) fn coverage(&self) -> Option<&Coverage> {
+        self.details.coverage.get(&self.state.active?).map(Arc::as_ref)
+    }
+
+    pub(super) fn with_costs<T>(&self, read: impl FnOnce(&CostModel<'_>) -> T) -> T {
+        let prices: Vec<_> = self.models.iter().map(|model| &model.spec.price).collect();
+        let dearest = || ListPrice::dearest(self.prices.iter().copied());
+        let best = self.state.active_version().map_or_else(dearest, |version| version.router.best);
+        read(&CostModel { prices: &prices, best, observed: &self.details.recent })
+    }
+
+    /// Fits a router, and returns the changes that publish it. Only a cluster that `has_details` stores a coverage.
+    pub(super) fn fit(&self, occasion: Occasion, has_details: bool) -> Result<(Change, ExtraChanges), NoFit> {
+        let training = self.training()?;
+        let (after, upload) = match occasion {
+            Occasion::Upkeep => (Some(self.state.latest_number()), None),
+            Occasion::Training(upload) => (None, upload),
+        };
+        let publish = |router: Router| self.change(LearningEdit::Publish { after, router: Box::new(router) });
+        if !has_details {
+            return Ok((publish(training.fit()), ExtraChanges::default()));
+        }
+        let earlier = self.coverage().filter(|_| upload.is_none());
+        let (router, coverage) = self.with_costs(|costs| training.fit_with_coverage(costs, earlier));
+        let has_same_prices =
+            self.state.active_version().is_some_and(|it| it.router.inputs.prices == self.prices);
+        let restarts_comparison = after.is_none() || !has_same_prices;
+        let edit = DetailEdit::Cover { coverage: Arc::new(coverage), upload, restarts_comparison };
+        Ok((publish(router), self.detail_change(edit)))
+    }
+
+    pub(super) fn detail_change(&self, edit: DetailEdit) -> ExtraChanges {
+        DetailChange { route: self.route.spec.name.clone(), epoch: self.state.epoch, edit }.alone()
     }
 
     pub(super) fn change(&self, edit: LearningEdit) -> Change {

@@ -1,10 +1,12 @@
 //! The leader's work for learned routes: it watches for drift, fits new routers, and alerts after a retreat.
 
-use super::route_snapshot::RouteSnapshot;
+use super::route_snapshot::{Occasion, RouteSnapshot};
 use crate::auth::caller::Administrator;
 use crate::error::AdminError;
 use crate::state::{Admin, CONSENSUS_TIMEOUT};
 use quorate_alerts::Incident;
+use quorate_audit::Note;
+use quorate_catalog::internal::LEVEL_OPTIONS;
 use quorate_catalog::learning::{LearningEdit, RetreatCause};
 use quorate_catalog::{Actor, Apply, Catalog, Command};
 use quorate_domain::{LogTime, Span};
@@ -41,26 +43,24 @@ impl Admin {
 
     async fn maintain(&self, route: &RouteSnapshot) -> Result<(), AdminError> {
         let replica = self.replica()?;
-        let Some(edit) = route.compute(|route| next_edit(&route)).await? else { return Ok(()) };
-        let (is_retreat, changes) = (edit == LearningEdit::Retreat, vec![route.change(edit)]);
-        if is_retreat {
+        if route.compute(|route| has_drifted(&route.state.examples)).await? {
             let caller = Administrator::of_node(&**replica, describe(RetreatCause::Drift))?;
-            return self.commit_catalog(&caller, changes).await.map(drop);
+            return self.commit_catalog(&caller, vec![route.change(LearningEdit::Retreat)]).await.map(drop);
         }
+        let has_details = self.require_level(LEVEL_OPTIONS).is_ok();
+        let fitted = route.compute(move |route| {
+            let lacks_coverage = has_details && route.coverage().is_none() && !route.state.is_pinned;
+            route.training().ok().filter(|training| lacks_coverage || training.is_due())?;
+            route.fit(Occasion::Upkeep, has_details).ok()
+        });
+        let Some((change, extra)) = fitted.await? else { return Ok(()) };
         // New versions would crowd out the audit log. A rejection means that the state has changed, and so is
         // checked again.
-        let command = Command::Apply(Apply { actor: Actor::Node(replica.node()), reason: None, changes });
-        replica.propose_catalog(command, CONSENSUS_TIMEOUT).await?;
+        let command =
+            Command::Apply(Apply { actor: Actor::Node(replica.node()), reason: None, changes: vec![change] });
+        replica.propose_extended_catalog(command, extra, Note::default(), CONSENSUS_TIMEOUT).await?;
         Ok(())
     }
-}
-
-fn next_edit(route: &RouteSnapshot) -> Option<LearningEdit> {
-    if has_drifted(&route.state.examples) {
-        return Some(LearningEdit::Retreat);
-    }
-    let router = Box::new(route.training().ok().filter(|training| training.is_due())?.fit());
-    Some(LearningEdit::Publish { after: Some(route.state.latest_number()), router })
 }
 
 /// Returns an incident for each route that has retreated and has no router yet, or whose samples keep failing.

@@ -162,8 +162,12 @@ responses!(
         pub best_target: String,
         pub quality_min: f64,
         pub pacing_quality_min: Option<f64>,
-        /// The confidence of `quality_low`.
+        /// The confidence of `quality_low`, for traffic like the examples.
         pub confidence: f64,
+        /// The share of recent requests that samples check. It is 0 while nothing is sampled.
+        pub checked_share: f64,
+        /// What was measured of each target.
+        pub targets: Vec<TargetUsage>,
         /// The version in use.
         pub version: Option<u32>,
         /// Whether a rollback keeps that version in use until the route is trained again.
@@ -177,6 +181,16 @@ responses!(
         pub versions: Vec<RouterSummary>,
         /// The totals since the route began to learn.
         pub totals: LearningSpend,
+    }
+
+    /// The recent usage of a learned route's target.
+    #[schemars(!default)]
+    pub struct TargetUsage {
+        pub model: String,
+        /// The length of its responses, with reasoning, as a multiple of the best target's.
+        pub output_ratio: f64,
+        /// The share of a repeated prompt that it reads from its cache, once it has had one.
+        pub cache_hit_rate: Option<f64>,
     }
 
     /// One setting of a router. Cost and quality are relative to sending every request to the best target.
@@ -207,8 +221,23 @@ responses!(
         /// The requests for which a target other than the best was chosen.
         pub cheaper_requests: u64,
         pub cost_usd: String,
-        /// What the same tokens would have cost in addition at the best target.
+        /// What the same conversations would have cost in addition at the best target. A loss is negative.
         pub saved_usd: String,
+        /// The bounds of `saved_usd` with 99 % confidence, once there are 20 control conversations.
+        pub saved_low_usd: Option<String>,
+        pub saved_high_usd: Option<String>,
+        /// The conversations that the router has moved to a cheaper target.
+        pub routed_conversations: u64,
+        /// Those that it would have moved, and that stayed at the best target for comparison.
+        pub control_conversations: u64,
+        /// The requests that went to the best target because they were unlike the examples.
+        pub unfamiliar_requests: u64,
+        /// Those that went there because no other target would have cost less.
+        pub no_saving_requests: u64,
+        /// The requests that went to a cheaper target only because of pacing.
+        pub paced_requests: u64,
+        /// Their estimated part of `saved_usd`.
+        pub paced_saved_usd: String,
         /// What the router would have saved in shadow mode.
         pub shadow_saved_usd: String,
         pub learning_cost_usd: String,

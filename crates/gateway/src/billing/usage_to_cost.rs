@@ -201,7 +201,7 @@ fn sum(one: Priced, other: Priced) -> Priced {
 }
 
 /// Splits a usage into the classes that have rates.
-fn by_class(usage: &Usage) -> BillableUsage {
+pub(crate) fn by_class(usage: &Usage) -> BillableUsage {
     let (uncached, cached, written, shown) =
         (usage.uncached(), usage.cached_text(), usage.cache_write_text(), usage.visible_output());
     let cached_image = usage.cached_image.min(cached);

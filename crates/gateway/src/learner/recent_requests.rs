@@ -1,4 +1,4 @@
-//! Remembers the target of each recent conversation, and the prompt features of each recent request.
+//! Remembers the last turn of each recent conversation, and the prompt features of each recent request.
 //!
 //! A conversation's next turn and a request's feedback may reach any node, so both are gossiped. They are only
 //! hints: without them, a turn is routed by its question, and feedback is only recorded.
@@ -9,13 +9,14 @@ use crate::targets::RecentMap;
 use parking_lot::Mutex;
 use quorate_catalog::learning::{Fixed, PromptFeatures, Rating};
 use quorate_domain::MonoTime;
+use quorate_routing::internal::Progress;
 use serde::{Deserialize, Serialize};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 use std::time::Duration;
 use tokio::sync::Notify;
 
 /// Far shorter than a model's response, and long enough to batch a busy node's hints.
-const GOSSIP_DELAY: Duration = Duration::from_millis(20);
+const GOSSIP_INTERVAL: Duration = Duration::from_millis(20);
 /// The most hints of each kind in one message.
 const HINTS_MAX: usize = 1_000;
 
@@ -32,10 +33,10 @@ pub(crate) struct RatedRequest {
     pub(crate) client: u64,
 }
 
-/// The two tables, which take up to about 20 MiB.
+/// The two tables, which take up to about 25 MiB.
 #[derive(Default)]
 pub(crate) struct RecentRequests {
-    conversations: Mutex<RecentMap<u64, (usize, MonoTime), 50_000>>,
+    conversations: Mutex<RecentMap<u64, (Progress, MonoTime), 50_000>>,
     requests: Mutex<RecentMap<u64, RatedRequest, 20_000>>,
     unsent: Mutex<Hints>,
     has_unsent: Notify,
@@ -44,19 +45,20 @@ pub(crate) struct RecentRequests {
 /// The message to the other nodes.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Hints {
-    conversation_targets: Vec<(u64, usize)>,
+    #[serde(default)]
+    conversations: Vec<(u64, Progress)>,
     request_scores: Vec<(u64, Fixed)>,
 }
 
 impl RecentRequests {
-    /// Returns the target of a conversation's last turn, and its time.
-    pub(crate) fn target_of(&self, conversation: u64) -> Option<(usize, MonoTime)> {
+    /// Returns a conversation's last turn, and its time.
+    pub(crate) fn progress_of(&self, conversation: u64) -> Option<(Progress, MonoTime)> {
         self.conversations.lock().get(&conversation).copied()
     }
 
-    pub(crate) fn set_target(&self, conversation: u64, target: usize, now: MonoTime) {
-        self.conversations.lock().insert(conversation, (target, now));
-        self.send(|hints| &mut hints.conversation_targets, (conversation, target));
+    pub(crate) fn set_progress(&self, conversation: u64, progress: Progress, now: MonoTime) {
+        self.conversations.lock().insert(conversation, (progress, now));
+        self.send(|hints| &mut hints.conversations, (conversation, progress));
     }
 
     pub(crate) fn await_rating(&self, request: u64, rated: RatedRequest) {
@@ -72,8 +74,8 @@ impl RecentRequests {
 
     /// Applies another node's message.
     pub(crate) fn apply(&self, reports: &Reports, hints: Hints, now: MonoTime) {
-        for (conversation, target) in hints.conversation_targets {
-            self.conversations.lock().insert(conversation, (target, now));
+        for (conversation, progress) in hints.conversations {
+            self.conversations.lock().insert(conversation, (progress, now));
         }
         for (request, score) in hints.request_scores {
             self.rate_own(reports, request, score);
@@ -84,9 +86,9 @@ impl RecentRequests {
     pub(crate) async fn run(&self, node: &NodeContext) {
         loop {
             self.has_unsent.notified().await;
-            tokio::time::sleep(GOSSIP_DELAY).await;
             let hints = std::mem::take(&mut *self.unsent.lock());
             node.gossip(&hints);
+            tokio::time::sleep(GOSSIP_INTERVAL).await;
         }
     }
 

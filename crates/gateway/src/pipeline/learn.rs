@@ -1,6 +1,7 @@
 //! The steps of a request to a learned route: chooses its target before `dispatch`, and learns from it afterwards.
 
 mod decide;
+mod history;
 mod judge;
 mod route_view;
 mod sample;
@@ -8,15 +9,18 @@ mod sample_calls;
 
 use super::run_input_guardrails::Screened;
 use super::services::Services;
-use crate::billing::chat_cost;
+use crate::billing::by_class;
 use crate::learner::{RatedRequest, hint_key};
 use crate::request::{Client, Exchange, Outcome, RoutingNotes, RoutingReason};
-use decide::{Decision, decide, response_key};
+use decide::{Decision, decide};
+use history::response_key;
+use quorate_catalog::internal::Measure;
 use quorate_catalog::learning::{Fixed, LearningTotals};
 use quorate_catalog::{Model, Strategy};
 use quorate_dialect::ClientApi;
 use quorate_domain::KeyId;
 use quorate_routing::ProviderPreferences;
+use quorate_routing::internal::{Served, observe_request};
 use route_view::RouteView;
 use sample::Sample;
 use std::sync::Arc;
@@ -45,11 +49,11 @@ impl LearnedRequest {
             return None;
         }
         let route = RouteView::of(&services.node, request)?;
-        let decision = decide(services, &route, request);
+        let decision = decide(services, &route, exchange, request);
         let may_retain = request.caller().store_permit().is_some();
-        let sample = may_retain.then(|| Sample::draw(services, &route, exchange, request, client)).flatten();
+        let sample = Sample::draw(services, (&route, &decision), exchange, request, client);
         if request.route.spec.strategy == Strategy::Learned && !route.policy().shadow {
-            request.learned_choice = Some(route.models[decision.target].spec.name.clone());
+            request.learned_choice = Some(route.models[decision.step.progress.target].spec.name.clone());
         }
         Some(Box::new(Self { route, decision, sample, may_retain }))
     }
@@ -57,28 +61,26 @@ impl LearnedRequest {
     /// Notes the reason, and tells the other nodes where the conversation is before its next turn can arrive.
     pub(super) fn dispatched(&mut self, services: &Services, exchange: &mut Exchange) {
         let Self { route, decision, .. } = self;
-        let choice = route.models[decision.target].spec.name.clone();
+        let target = &mut decision.step.progress.target;
+        let choice = route.models[*target].spec.name.clone();
         let reason = match last_model(exchange) {
             _ if route.policy().shadow => RoutingReason::Shadow,
             Some(model) if model.spec.name != choice => {
                 // A conversation follows a fallback only to the best target.
                 let best = route.index_of(model).filter(|index| *index == route.best);
-                decision.target = best.unwrap_or(decision.target);
+                *target = best.unwrap_or(*target);
                 RoutingReason::Fallback
             }
             Some(_) | None => decision.reason,
         };
-        let may_be_paced = reason == RoutingReason::Pacing
-            || reason == RoutingReason::Conversation && route.policy().pacing_quality_min.is_some();
+        let may_be_paced = decision.step.progress.is_paced && !route.policy().shadow;
         if let (true, Some(notes)) = (may_be_paced, &mut exchange.content) {
             // Another client must not get from the cache what this one's budget has lowered.
             notes.is_substitute = true;
         }
         let version = route.version.as_ref().map(|version| version.number);
         exchange.routing = Some(Box::new(RoutingNotes { reason, choice, version }));
-        if let Some(conversation) = decision.conversation {
-            services.learner.recent.set_target(conversation, decision.target, services.node.now());
-        }
+        decision.history.remember(services, &decision.step);
     }
 
     /// Counts the saving, and starts the comparison if the request was sampled. Leaves the outcome as it is.
@@ -91,13 +93,17 @@ impl LearnedRequest {
         let is_served =
             outcome.response.status().is_success() && exchange.label.route.as_ref() == Some(&self.route.id.0);
         let Some(model) = last_model(exchange).filter(|_| is_served) else { return };
-        services.learner.reports.add_totals(&self.route.id, self.totals(exchange, model));
+        self.report(services, exchange, model);
         let (Self { route, decision, sample, may_retain }, recent) = (*self, &services.learner.recent);
         if let Some(id) = exchange.response_id.as_deref().filter(|_| exchange.api == ClientApi::Responses) {
-            recent.set_target(response_key(&route, id), decision.target, services.node.now());
+            // A request that continues this response lacks the conversation, and so its length.
+            let mut progress = decision.step.progress;
+            progress.tokens = exchange.usage.map_or(progress.tokens, |usage| usage.total().get());
+            recent.set_progress(response_key(&route, id), progress, services.node.now());
         }
         let Some(target) = route.index_of(model) else { return };
-        if let Some(prompt) = decision.prompt.filter(|_| may_retain && target != route.best) {
+        if let Some(prompt) = decision.task.map(|it| it.prompt).filter(|_| may_retain && target != route.best)
+        {
             let rated = RatedRequest { route: route.id.clone(), prompt, target, client: route.client() };
             recent.await_rating(hint_key((route.key.id, exchange.label.request())), rated);
         }
@@ -106,28 +112,33 @@ impl LearnedRequest {
         }
     }
 
-    fn totals(&self, exchange: &Exchange, served: &Model) -> LearningTotals {
-        let cost_at = |model: &Model| {
-            let cost = exchange.usage.as_ref().map_or(0, |usage| chat_cost(usage, &model.spec).money.get());
-            i64::try_from(cost).unwrap_or(i64::MAX)
+    fn report(&self, services: &Services, exchange: &Exchange, model: &Model) {
+        let Self { route, decision: Decision { step, reason, task, .. }, .. } = self;
+        let (usage, billed) = (exchange.usage.as_ref().map(by_class), exchange.charged.total().money.get());
+        let is_shadow = route.policy().shadow;
+        let served = Served {
+            target: route.index_of(model),
+            prices: &model.spec.price,
+            usage: usage.as_ref(),
+            billed: i64::try_from(billed).unwrap_or(i64::MAX),
+            is_shadow,
         };
-        let saving = |from: &Model, to: &Model| {
-            if from.spec.name == to.spec.name { 0 } else { cost_at(from) - cost_at(to) }
-        };
-        let [best, chosen] = [self.route.best, self.decision.target].map(|index| &self.route.models[index]);
-        let (is_shadow, is_cheaper) = (self.route.policy().shadow, self.decision.target != self.route.best);
-        LearningTotals {
+        let saving =
+            if route.version.is_some() { route.with_costs(|costs| step.saving(costs, &served)) } else { 0 };
+        let totals = LearningTotals {
             requests: 1,
-            cheaper_requests: is_cheaper.into(),
-            cost_nano_usd: exchange.charged.total().money.get(),
-            saved_nano_usd: if is_cheaper && !is_shadow { saving(best, served) } else { 0 },
-            shadow_saved_nano_usd: if is_shadow && self.route.version.is_some() {
-                saving(served, chosen)
-            } else {
-                0
-            },
+            cheaper_requests: (step.progress.target != route.best).into(),
+            cost_nano_usd: billed,
+            saved_nano_usd: if is_shadow { 0 } else { saving },
+            shadow_saved_nano_usd: if is_shadow { saving } else { 0 },
             ..LearningTotals::default()
-        }
+        };
+        services.learner.reports.add(&route.id, totals, |observed| {
+            observe_request(observed, step, &served, saving);
+            if task.is_some() && route.version.is_some() {
+                observed.route.add(Measure::Unfamiliar, (*reason == RoutingReason::Unfamiliar).into(), 1);
+            }
+        });
     }
 }
 

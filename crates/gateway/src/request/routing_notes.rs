@@ -19,6 +19,9 @@ pub(crate) enum RoutingReason {
     NoEvidence,
     Retreat,
     NotText,
+    Unfamiliar,
+    NoSaving,
+    Control,
     Fallback,
     Shadow,
 }
@@ -32,6 +35,9 @@ impl RoutingReason {
             Self::NoEvidence => "no_evidence",
             Self::Retreat => "retreat",
             Self::NotText => "not_text",
+            Self::Unfamiliar => "unfamiliar",
+            Self::NoSaving => "no_saving",
+            Self::Control => "control",
             Self::Fallback => "fallback",
             Self::Shadow => "shadow",
         }

@@ -3,7 +3,7 @@
 //! A rating scores one target only, and its client chooses whether to send it. So ratings change which prompts
 //! look hard, but never the measured quality.
 
-use super::ridge::{Row, solve};
+use super::ridge::{Columns, Row, solve};
 use quorate_catalog::learning::{Rating, RouteLearning};
 use std::collections::BTreeMap;
 
@@ -38,11 +38,11 @@ fn only_client(state: &RouteLearning) -> Option<u64> {
 }
 
 /// Returns the weights that raise the predicted loss for prompts like those that were rated low.
-pub(super) fn correction(state: &RouteLearning, target: usize) -> Vec<f64> {
-    let mut rows = Vec::new();
+pub(super) fn correction(state: &RouteLearning, target: usize, columns: &Columns) -> Vec<f64> {
+    let mut rated = Vec::new();
     for own in counted(state, target) {
         let mean = own.iter().map(|rating| rating.score.get()).sum::<f64>() / own.len() as f64;
-        rows.extend(own.iter().map(|rating| (Row::of(&rating.prompt), WEIGHT * (mean - rating.score.get()))));
+        rated.extend(own.iter().map(|it| (columns.select(&it.prompt), WEIGHT * (mean - it.score.get()))));
     }
-    solve(&rows)
+    solve(&rated.iter().map(|(prompt, loss)| (Row::of(prompt), *loss)).collect::<Vec<_>>())
 }

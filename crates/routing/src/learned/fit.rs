@@ -1,16 +1,20 @@
 //! Fits a router to a route's examples.
 
 use super::calibrate::{Case, Z, curve};
-use super::choose::{OUTPUT, WORD_UNIT, predicted_loss};
+use super::choose::{WORD_UNIT, predicted_loss};
+use super::cost::{CostModel, OUTPUT};
+use super::coverage::{Members, divide};
 use super::drift::corrected_score;
-use super::features::BUCKETS;
+use super::features::{BUCKETS, QUESTION};
 use super::feedback;
-use super::ridge::{Row, add_scaled, solve};
+use super::ridge::{Columns, Row, add_scaled, solve};
 use crate::seeded_rng::mix;
 use quorate_catalog::Fraction;
+use quorate_catalog::internal::{Coverage, TrafficKind};
 use quorate_catalog::learning::{Example, FitInputs, Fixed, ListPrice, Predictor, RouteLearning, Router};
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::Arc;
 
 /// The fewest examples from which a router is fitted.
 pub const EXAMPLES_MIN: usize = 200;
@@ -57,6 +61,8 @@ pub struct Training<'a> {
     state: &'a RouteLearning,
     inputs: FitInputs,
     best: usize,
+    /// The length of each target's responses.
+    outputs: Vec<f64>,
 }
 
 impl<'a> Training<'a> {
@@ -83,7 +89,7 @@ impl<'a> Training<'a> {
             (0..prices.len()).flat_map(|target| feedback::counted(state, target)).map(|it| it.len()).sum();
         let (best, samples) = (ListPrice::dearest(prices.iter().copied()), state.totals.samples);
         let inputs = FitInputs { prices, judge_error_rate, examples: examples.len(), ratings, samples };
-        let mut training = Self { state, inputs, best };
+        let mut training = Self { outputs: vec![OUTPUT; inputs.prices.len()], state, inputs, best };
         training.best = training.clearly_better_target().unwrap_or(best);
         let best_score = training.scores(training.best).sum::<f64>() / examples.len() as f64;
         if best_score < BEST_SCORE_MIN { Err(NoFit::ScoresTooLow) } else { Ok(training) }
@@ -94,7 +100,10 @@ impl<'a> Training<'a> {
     pub fn is_due(&self) -> bool {
         let Some(version) = self.state.active_version() else { return true };
         let (old, new) = (&version.router.inputs, &self.inputs);
-        let is_outdated = new.samples.abs_diff(old.samples) >= NEW_EVIDENCE_MIN.max(old.examples / 10) as u64
+        let n_new = new.samples.abs_diff(old.samples) as usize;
+        let is_unfamiliar = |it: &&Arc<Example>| it.client.is_some() && it.margin.is_none();
+        let is_outdated = n_new >= NEW_EVIDENCE_MIN.max(old.examples / 10)
+            || self.state.examples.iter().rev().take(n_new).filter(is_unfamiliar).count() >= NEW_EVIDENCE_MIN
             || new.ratings.abs_diff(old.ratings) >= NEW_EVIDENCE_MIN
             || (&new.prices, new.judge_error_rate) != (&old.prices, old.judge_error_rate);
         is_outdated && !self.state.is_pinned
@@ -103,6 +112,38 @@ impl<'a> Training<'a> {
     /// Fits a router. This takes up to a second for each target.
     #[must_use]
     pub fn fit(self) -> Router {
+        let (predictors, cases) = self.predictors();
+        let curve = curve(&Vec::from_iter(&cases), &predictors, self.best);
+        Router { curve, predictors, best: self.best, inputs: self.inputs }
+    }
+
+    /// Fits a router, and measures it on each kind of traffic. Its own curve is that of the latest traffic. It is
+    /// unstable.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn fit_with_coverage(
+        mut self,
+        costs: &CostModel<'_>,
+        earlier: Option<&Coverage>,
+    ) -> (Router, Coverage) {
+        let costs = CostModel { best: self.best, ..*costs };
+        self.outputs =
+            (0..self.outputs.len()).map(|it| costs.best_output() * costs.output_ratio(it)).collect();
+        let ((predictors, cases), kinds) = (self.predictors(), divide(&self.state.examples, earlier));
+        let latest = cases.len().saturating_sub(EXAMPLES_MIN);
+        let main =
+            (0..kinds.len()).max_by_key(|at| kinds[*at].indices.iter().filter(|it| **it >= latest).count());
+        let measure = |Members { vocabularies, indices }| {
+            let own: Vec<_> = indices.iter().map(|at| &cases[*at]).collect();
+            TrafficKind { vocabularies, curve: curve(&own, &predictors, self.best) }
+        };
+        let coverage: Coverage = kinds.into_iter().map(measure).collect();
+        let of_all = || curve(&Vec::from_iter(&cases), &predictors, self.best);
+        let curve = main.map_or_else(of_all, |at| coverage[at].curve.clone());
+        (Router { curve, predictors, best: self.best, inputs: self.inputs }, coverage)
+    }
+
+    fn predictors(&self) -> (Vec<Predictor>, Vec<Case>) {
         let price = |target: usize| self.inputs.prices[target].blended() as f64;
         let savings =
             (0..self.inputs.prices.len()).map(|target| (target, 1.0 - price(target) / price(self.best)));
@@ -116,12 +157,7 @@ impl<'a> Training<'a> {
             examples.map(|(at, example)| self.case(example, group(at, example))).collect();
         let predictors: Vec<_> =
             cheaper.into_iter().map(|(target, saving)| self.predictor(target, saving, &mut cases)).collect();
-        Router {
-            curve: curve(&cases, &predictors, self.best),
-            predictors,
-            best: self.best,
-            inputs: self.inputs,
-        }
+        (predictors, cases)
     }
 
     fn scores(&self, target: usize) -> impl Iterator<Item = f64> {
@@ -142,15 +178,17 @@ impl<'a> Training<'a> {
 
     fn case(&self, example: &Example, group: usize) -> Case {
         let FitInputs { prices, judge_error_rate, .. } = &self.inputs;
-        let (prompt, output) = (f64::from(example.prompt.bytes) / 4.0, OUTPUT.get() as f64);
+        let prompt = f64::from(example.prompt.bytes) / 4.0;
         Case {
             group,
+            client: example.client,
             scores: (0..prices.len())
                 .map(|target| corrected_score(example, target, *judge_error_rate))
                 .collect(),
             costs: prices
                 .iter()
-                .map(|price| price.input as f64 * prompt + price.output as f64 * output)
+                .zip(&self.outputs)
+                .map(|(price, output)| price.input as f64 * prompt + price.output as f64 * output)
                 .collect(),
             held_out_losses: Vec::new(),
             final_losses: Vec::new(),
@@ -159,8 +197,11 @@ impl<'a> Training<'a> {
 
     /// Fits one set of weights for each fold, and returns their mean. Adds the predictions to the cases.
     fn predictor(&self, target: usize, saving: f64, cases: &mut [Case]) -> Predictor {
-        let rows: Vec<_> = self.state.examples.iter().map(|example| Row::of(&example.prompt)).collect();
-        let correction = feedback::correction(self.state, target);
+        let columns = Columns::of(self.state.examples.iter().map(|example| &example.prompt));
+        let prompts: Vec<_> =
+            self.state.examples.iter().map(|example| columns.select(&example.prompt)).collect();
+        let rows: Vec<_> = prompts.iter().map(Row::of).collect();
+        let correction = feedback::correction(self.state, target, &columns);
         let mut mean = correction.clone();
         for fold in 0..FOLDS {
             let (held_out, seen): (Vec<_>, Vec<_>) =
@@ -172,11 +213,17 @@ impl<'a> Training<'a> {
             }
             add_scaled(&mut mean, &weights, (FOLDS as f64).recip());
         }
+        // A weight of zero marks an instruction that was left out.
+        let stored = |at: usize| match (mean[at] / WORD_UNIT).round() as i16 {
+            0 => i16::from(columns.has(at) && !QUESTION.contains(&at)),
+            weight => weight,
+        };
+        let width = (0..BUCKETS).rfind(|at| columns.has(*at)).map_or(0, |last| last + 1);
         let predictor = Predictor {
             target,
             saving: Fixed::new(saving),
             lengths: mean[BUCKETS..].iter().copied().map(Fixed::new).collect(),
-            words: mean[..BUCKETS].iter().map(|weight| (weight / WORD_UNIT).round() as i16).collect(),
+            words: (0..width).map(stored).collect(),
         };
         for (case, example) in cases.iter_mut().zip(&self.state.examples) {
             case.final_losses.push(predicted_loss(&predictor, &example.prompt));

@@ -1,11 +1,14 @@
 //! Ridge regression over prompt features, solved by conjugate gradients.
 
-use super::features::{BUCKETS, LENGTH_FEATURES, lengths, word_value};
+use super::features::{BUCKETS, LENGTH_FEATURES, QUESTION, bucket_values, by_range, lengths};
 use quorate_catalog::learning::PromptFeatures;
 
 /// The number of weights: first those of the words, then those of the lengths.
 pub(super) const WIDTH: usize = BUCKETS + LENGTH_FEATURES;
 const PENALTY: f64 = 15.0;
+/// An instruction gets a weight if at least this many examples have it, and at most this percentage of them.
+const INSTRUCTION_MIN: usize = 5;
+const SHARED_PERCENT: usize = 90;
 const STEPS_MAX: usize = 40;
 /// The solver stops when the squared residual has shrunk to this share.
 const RESIDUAL_SHARE: f64 = 1e-8;
@@ -13,26 +16,52 @@ const RESIDUAL_SHARE: f64 = 1e-8;
 /// One row of the design matrix.
 #[derive(Clone, Copy)]
 pub(super) struct Row<'a> {
-    words: &'a [u16],
-    word_value: f64,
+    /// The buckets of each range, and their value.
+    ranges: [(&'a [u16], f64); 3],
     lengths: [f64; LENGTH_FEATURES],
 }
 
 impl<'a> Row<'a> {
     pub(super) fn of(prompt: &'a PromptFeatures) -> Self {
-        Self { words: &prompt.words, word_value: word_value(prompt), lengths: lengths(prompt) }
+        let ranges = by_range(prompt);
+        let values = bucket_values(ranges.map(<[u16]>::len));
+        Self { ranges: std::array::from_fn(|at| (ranges[at], values[at])), lengths: lengths(prompt) }
     }
 
     pub(super) fn predict(&self, weights: &[f64]) -> f64 {
-        let words: f64 = self.words.iter().map(|word| weights[usize::from(*word) % BUCKETS]).sum();
-        words * self.word_value + dot(&self.lengths, &weights[BUCKETS..])
+        let of_range = |(words, value): (&[u16], f64)| {
+            words.iter().map(|word| weights[usize::from(*word)]).sum::<f64>() * value
+        };
+        self.ranges.into_iter().map(of_range).sum::<f64>() + dot(&self.lengths, &weights[BUCKETS..])
     }
 
     fn add_to(&self, sum: &mut [f64], factor: f64) {
-        for word in self.words {
-            sum[usize::from(*word) % BUCKETS] += factor * self.word_value;
+        for (words, value) in self.ranges {
+            words.iter().for_each(|word| sum[usize::from(*word)] += factor * value);
         }
         add_scaled(&mut sum[BUCKETS..], &self.lengths, factor);
+    }
+}
+
+/// The buckets that get a weight: all words of questions, and the instructions that tell some examples from others.
+pub(super) struct Columns(Vec<bool>);
+
+impl Columns {
+    pub(super) fn of<'a>(prompts: impl ExactSizeIterator<Item = &'a PromptFeatures>) -> Self {
+        let (telling, mut counts) =
+            (INSTRUCTION_MIN..=prompts.len() * SHARED_PERCENT / 100, vec![0; BUCKETS]);
+        prompts.flat_map(by_range).flatten().for_each(|bucket| counts[usize::from(*bucket)] += 1);
+        Self((0..BUCKETS).map(|at| QUESTION.contains(&at) || telling.contains(&counts[at])).collect())
+    }
+
+    pub(super) fn has(&self, bucket: usize) -> bool {
+        self.0.get(bucket) == Some(&true)
+    }
+
+    /// Returns a prompt without its other buckets.
+    pub(super) fn select(&self, prompt: &PromptFeatures) -> PromptFeatures {
+        let words = prompt.words.iter().copied().filter(|word| self.has(usize::from(*word))).collect();
+        PromptFeatures { words, ..*prompt }
     }
 }
 

@@ -2,36 +2,47 @@
 
 use crate::clock;
 use crate::statistics::median;
-use crate::two_targets::FLOOR;
+use crate::two_targets::{FLOOR, STRONG, prices};
 use anyhow::{Result, ensure};
+use quorate_catalog::internal::{Coverage, Observations};
 use quorate_catalog::learning::Router;
 use quorate_dialect::chat::ChatRequest;
 use quorate_dialect::content::Conversation;
 use quorate_dialect::{ClientApi, UrlParams};
-use quorate_routing::learned::{choose, features};
+use quorate_routing::internal::{CostModel, Group, Step, Task, Templates, Turn, judge_task};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::hint::black_box;
 
-const RUNS: usize = 101;
+const RUNS: u64 = 101;
 
 /// Returns the median time. Each run parses the body anew, so that it finds nothing that an earlier one computed.
-pub(super) fn micros(router: &Router, api: ClientApi, body: &str) -> Result<f64> {
-    let run = |_| {
+pub(super) fn micros(fitted: &(Router, Coverage), api: ClientApi, body: &str) -> Result<f64> {
+    let (templates, [cheap, strong]) = (Templates::default(), prices()?);
+    let costs = CostModel { prices: &[&cheap, &strong], best: STRONG, observed: &Observations::default() };
+    let run = |number| {
         let (request, _native) = api.decode_request(&body.to_owned().into(), &UrlParams::default())?;
         let started = clock::now();
-        ensure!(black_box(decide(router, black_box(&request))).is_some(), "the request has no question");
+        let step = decide(fitted, (&templates, number), &costs, black_box(&request));
+        ensure!(black_box(step).is_some(), "the request has no question");
         Ok((clock::now() - started).as_secs_f64() * 1e6)
     };
     Ok(median((0..RUNS).map(run).collect::<Result<Vec<_>>>()?))
 }
 
-/// Follows the gateway's `decide`, for a conversation that the node knows.
-fn decide(router: &Router, request: &ChatRequest) -> Option<usize> {
+/// Follows the gateway's `decide`, for a new conversation that the cheap target is good enough for.
+fn decide(
+    (router, coverage): &(Router, Coverage),
+    (templates, number): (&Templates, u64),
+    costs: &CostModel<'_>,
+    request: &ChatRequest,
+) -> Option<Step> {
     let turns = Conversation::of(request);
     let opening = turns.opening();
     black_box(BuildHasherDefault::<DefaultHasher>::default().hash_one((opening.system, opening.questions)));
-    if opening.is_answered && turns.ends_with_tool_result() {
-        return Some(router.best);
-    }
-    turns.question().map(|(text, length)| choose(router, &features(&text, length), FLOOR))
+    black_box((turns.ends_with_tool_result(), turns.preamble()));
+    let task = Task::read((templates, 0), (Some(number), true), &turns.system_texts(), turns.user_texts())?;
+    black_box(judge_task(router, Some(coverage), &task, 0));
+    let good_enough = judge_task(router, None, &task, 0)?.good_enough(FLOOR / 2.0);
+    let turn = Turn { tokens: task.prompt.bytes.into(), has_tools: true, is_tool_step: false, good_enough };
+    Some(Step::take(costs, None, turn, || Group::Routed))
 }

@@ -39,20 +39,32 @@ export async function evidence(route) {
     ),
     saving(report),
     card("Cost and quality", plot(report)),
+    card("Targets", targets(report)),
     card("Samples", [samples(report), limitsTable(budgets)]),
     report.versions.length > 0 && card("Versions of the router", versions(report)),
   ];
 }
 
 /** @type {(report: Api["LearningReport"]) => Child} */
-function saving({ shadow, totals }) {
+function saving({ shadow, totals, pacing_quality_min }) {
   const learningCost = Number(totals.learning_cost_usd);
-  const net = (/** @type {string} */ label, /** @type {string} */ saved) =>
-    stat(label, dollars(Number(saved) - learningCost), `${dollars(saved)} before the cost of learning`);
+  const net = (/** @type {string[]} */ [gain, loss], /** @type {string} */ saved) => {
+    const amount = Number(saved) - learningCost;
+    return stat(amount < 0 ? loss : gain, dollars(Math.abs(amount)), `${dollars(saved)} saved before the cost of learning`);
+  };
+  const { saved_low_usd: low, saved_high_usd: high } = totals;
   return h(
     "div.stats",
-    (!shadow || Number(totals.saved_usd) !== 0) && net("Net saving", totals.saved_usd),
-    shadow && net("Would have saved", totals.shadow_saved_usd),
+    (!shadow || Number(totals.saved_usd) !== 0) && net(["Net saving", "Net loss"], totals.saved_usd),
+    shadow && net(["Would have saved", "Would have lost"], totals.shadow_saved_usd),
+    totals.routed_conversations > 0 &&
+      stat(
+        "Saving by the control group",
+        low != null && high != null ? `${dollars(low)} to ${dollars(high)}` : "Not yet known",
+        `${count(totals.control_conversations)} at the best target against ${plural(totals.routed_conversations, "routed conversation")}`,
+      ),
+    (pacing_quality_min != null || totals.paced_requests > 0) &&
+      stat("Moved by pacing", plural(totals.paced_requests, "request"), `${dollars(totals.paced_saved_usd)} of the saving`),
     stat("Cost of learning", dollars(learningCost), "For samples and their judge"),
     stat(
       "Cheaper target chosen",
@@ -103,8 +115,22 @@ function plot({ curve, expected, quality_min, pacing_quality_min, confidence, be
 }
 
 /** @type {(report: Api["LearningReport"]) => Child} */
-const samples = ({ examples, ratings, totals }) =>
+const targets = (report) =>
+  table(
+    [
+      ["Model", (row) => row.model],
+      ["Length of responses", (row) => `${row.output_ratio.toFixed(2)} × ${report.best_target}`, "right"],
+      ["Prompt cache hits", (row) => row.cache_hit_rate != null && share(row.cache_hit_rate), "right"],
+    ],
+    report.targets,
+    "",
+  );
+
+/** @type {(report: Api["LearningReport"]) => Child} */
+const samples = ({ examples, ratings, totals, checked_share }) =>
   facts({
+    "Traffic that samples check": share(checked_share),
+    "Unfamiliar requests": count(totals.unfamiliar_requests),
     "Judged samples": count(totals.samples),
     "Failed samples": h(totals.failed_samples ? "span.bad" : "span", count(totals.failed_samples)),
     "Last failure": totals.last_failure && sentence(totals.last_failure),

@@ -49,6 +49,9 @@ const ROUTING_REASONS = {
   no_evidence: (choice) => `The route had no router yet, so it chose its best target, ${choice}.`,
   retreat: (choice) => `The route had discarded its router, so it chose its best target, ${choice}.`,
   not_text: (choice) => `The router reads only text chats, so the route chose its best target, ${choice}.`,
+  unfamiliar: (choice) => `The request is unlike the router's examples, so the route chose its best target, ${choice}.`,
+  no_saving: (choice) => `A cheaper target was good enough, but would not have lowered the bill against ${choice}.`,
+  control: (choice) => `The conversation stayed on ${choice} as a part of the control group that measures the saving.`,
   fallback: (choice) => `The route chose ${choice}, but that target failed or was not allowed.`,
   shadow: (choice) => `The route would have chosen ${choice}. Shadow mode only records that choice.`,
 };

@@ -1,111 +1,120 @@
-//! Chooses a request's target by its question, its budgets and its conversation.
+//! Chooses a request's target by its task, its budgets and its conversation.
 
+use super::history::History;
 use super::route_view::RouteView;
 use crate::learner::hint_key;
 use crate::pipeline::services::Services;
-use crate::request::{Admitted, RoutingReason};
-use quorate_catalog::learning::{ListPrice, PromptFeatures, Router};
-use quorate_catalog::{Ability, StoredObjectRef};
+use crate::request::{Admitted, Exchange, RoutingReason};
+use quorate_catalog::Ability;
 use quorate_dialect::content::Conversation;
-use quorate_domain::{Tokens, Unit};
-use quorate_routing::learned::{choose, features, moving_pays, paced_floor, pressure};
-use std::time::Duration;
-
-/// Providers keep an unused prompt in their cache for five to ten minutes.
-const PROMPT_CACHE_TTL: Duration = Duration::from_secs(600);
-const BYTES_PER_TOKEN: usize = 4;
+use quorate_domain::Unit;
+use quorate_routing::SeededRng;
+use quorate_routing::internal::{Group, Step, StepCause, TargetSet, Task, Turn};
+use quorate_routing::learned::{paced_floor, pressure};
 
 /// The choice for one request.
 pub(super) struct Decision {
-    /// An index into [`RouteView::models`].
-    pub(super) target: usize,
+    /// Its target is an index into [`RouteView::models`].
+    pub(super) step: Step,
     pub(super) reason: RoutingReason,
-    /// Identifies the conversation on all nodes.
-    pub(super) conversation: Option<u64>,
-    /// The features of the question, if the choice needed them.
-    pub(super) prompt: Option<PromptFeatures>,
+    pub(super) history: History,
+    /// The task, if the choice needed it.
+    pub(super) task: Option<Task>,
 }
 
-pub(super) fn decide(services: &Services, route: &RouteView, request: &Admitted) -> Decision {
-    let to_best = |reason, conversation| Decision { target: route.best, reason, conversation, prompt: None };
-    let Some(turns) = text_conversation(request) else { return to_best(RoutingReason::NotText, None) };
-    let (conversation, earlier) = identify(route, request, &turns);
-    let Some(version) = &route.version else {
-        let reason = if route.has_retreated { RoutingReason::Retreat } else { RoutingReason::NoEvidence };
-        return to_best(reason, conversation);
-    };
-    let last_turn = earlier.into_iter().flatten().find_map(|it| services.learner.recent.target_of(it));
-    let last_turn = last_turn.filter(|(target, _)| *target < route.models.len());
-    if let Some((target, _)) = last_turn.filter(|_| turns.ends_with_tool_result()) {
-        return Decision { target, reason: RoutingReason::Conversation, conversation, prompt: None };
-    }
-    let Some(prompt) = prompt_of(&turns) else { return to_best(RoutingReason::NotText, conversation) };
-    let (mut target, mut reason) = predict(services, request, &version.router, &prompt);
-    if let Some((current, at)) = last_turn
-        && services.node.now().since(at) < PROMPT_CACHE_TTL
-        && should_stay(route, request, current, target)
-    {
-        (target, reason) = (current, RoutingReason::Conversation);
-    }
-    Decision { target, reason, conversation, prompt: Some(prompt) }
+/// The cheaper targets that are good enough by the route's floor, and by the one that pacing has lowered.
+#[derive(Clone, Copy, Default)]
+struct GoodEnough {
+    unpaced: TargetSet,
+    paced: TargetSet,
 }
 
-/// Returns the turns of a chat request that has only text. No judge has seen anything else.
-pub(super) fn text_conversation(request: &Admitted) -> Option<Conversation<'_>> {
-    let chat = request.inference.as_chat().filter(|_| request.native_call.is_none())?;
-    (!chat.has_images() && !chat.has_audio() && !chat.has_files()).then(|| Conversation::of(chat))
-}
-
-pub(super) fn prompt_of(turns: &Conversation<'_>) -> Option<PromptFeatures> {
-    turns.question().map(|(text, length)| features(&text, length))
-}
-
-/// Identifies the conversation that continues a stored response.
-pub(super) fn response_key(route: &RouteView, id: &str) -> u64 {
-    hint_key((&route.id, route.key.id, StoredObjectRef::provider_id_in(id).as_deref().unwrap_or(id)))
-}
-
-/// Returns a request's conversation, and the names that its previous turn may have had.
-///
-/// An agent runs several conversations in one session, so its tool loops are identified by their questions.
-pub(super) fn identify(
-    route: &RouteView,
-    request: &Admitted,
-    turns: &Conversation<'_>,
-) -> (Option<u64>, [Option<u64>; 2]) {
-    let has_tools = request.inference.needs(Ability::Tools);
-    let owner = (&route.id, route.key.id, request.affinity(), has_tools);
-    let is_session = request.options.session.is_some() && !has_tools;
-    let named = turns.previous_response().map(|id| response_key(route, &id));
-    if let Some(key) = named.or_else(|| is_session.then(|| hint_key(owner))) {
-        return (Some(key), [Some(key), None]);
-    }
-    // Many conversations open with the same greeting, so each of the first questions renames them.
-    let (opening, mut keys) = (turns.opening(), [None, None]);
-    for question in opening.questions {
-        keys = [
-            Some(hint_key((keys[0].unwrap_or_else(|| hint_key((owner, opening.system))), question))),
-            keys[0],
-        ];
-    }
-    (keys[0], if opening.is_answered { keys } else { [None, None] })
-}
-
-fn predict(
+pub(super) fn decide(
     services: &Services,
+    route: &RouteView,
+    exchange: &Exchange,
     request: &Admitted,
-    router: &Router,
-    prompt: &PromptFeatures,
-) -> (usize, RoutingReason) {
-    let route = &request.route.spec;
-    let floor = route.quality_floor().get();
-    let target = choose(router, prompt, floor);
-    let paced = route.learning_policy().pacing_quality_min.map(|second_floor| {
-        choose(router, prompt, paced_floor(floor, second_floor.get(), budget_pressure(services, request)))
+) -> Decision {
+    let chat = request.inference.as_chat().filter(|_| request.native_call.is_none());
+    let turns = chat.map(Conversation::of);
+    let mut history = turns.map(|turns| History::of(services, route, request, &turns)).unwrap_or_default();
+    // No judge has seen anything but text.
+    let text =
+        turns.filter(|_| chat.is_some_and(|it| !it.has_images() && !it.has_audio() && !it.has_files()));
+    history.is_tool_step &= text.is_some();
+    let task = text.filter(|_| !history.is_tool_step).and_then(|turns| {
+        let counted = request.caller().store_permit().map(|_| exchange.number);
+        read_task(services, route, &turns, (counted, !history.is_continued))
     });
-    paced
-        .filter(|paced| *paced != target)
-        .map_or((target, RoutingReason::Predicted), |it| (it, RoutingReason::Pacing))
+    let good_enough = match (&task, history.earlier) {
+        (None, Some(earlier)) if history.is_tool_step => {
+            Ok(GoodEnough { unpaced: earlier.good_enough, paced: earlier.good_enough })
+        }
+        (None, _) => Err(RoutingReason::NotText),
+        (Some(_), _) if route.version.is_none() => Ok(GoodEnough::default()),
+        // The provider stores the task that a short reply refers to.
+        (Some(task), earlier)
+            if task.is_follow_up && text.is_some_and(|it| it.previous_response().is_some()) =>
+        {
+            let of_task = earlier.map(|it| it.good_enough).unwrap_or_default();
+            let both = predict(services, route, request, task).map_or(of_task, |own| own.paced.and(of_task));
+            Ok(GoodEnough { unpaced: both, paced: both })
+        }
+        (Some(task), _) => predict(services, route, request, task).ok_or(RoutingReason::Unfamiliar),
+    };
+    let turn = Turn {
+        tokens: history.tokens,
+        has_tools: request.inference.needs(Ability::Tools),
+        is_tool_step: history.is_tool_step,
+        good_enough: good_enough.unwrap_or_default().paced,
+    };
+    let mut step = route.with_costs(|costs| {
+        // The seed differs from those of load balancing, shadow traffic and samples.
+        let rng = SeededRng::of_request(!exchange.number ^ services.node.replica.boot().get());
+        let draw =
+            || if route.policy().shadow { Group::Routed } else { services.learner.control.group(costs, rng) };
+        Step::take(costs, history.earlier, turn, draw)
+    });
+    let is_lowered = !good_enough.unwrap_or_default().unpaced.has(step.progress.target);
+    let was_paced = history.is_tool_step && history.earlier.is_some_and(|it| it.is_paced);
+    step.progress.is_paced = step.progress.target != route.best && (is_lowered || was_paced);
+    Decision { reason: good_enough.err().unwrap_or_else(|| reason(route, &step)), step, history, task }
+}
+
+/// Returns the task. Its sentences are counted under the request's number, if that is given.
+pub(super) fn read_task(
+    services: &Services,
+    route: &RouteView,
+    turns: &Conversation<'_>,
+    counting: (Option<u64>, bool),
+) -> Option<Task> {
+    if !route.reads_tasks {
+        return turns.question().map(|(text, length)| Task::of_question(&text, length));
+    }
+    let templates = (&services.learner.templates, hint_key(&route.id.0));
+    Task::read(templates, counting, &turns.system_texts(), turns.user_texts())
+}
+
+fn reason(route: &RouteView, step: &Step) -> RoutingReason {
+    match step.cause {
+        _ if route.version.is_none() && route.has_retreated => RoutingReason::Retreat,
+        _ if route.version.is_none() => RoutingReason::NoEvidence,
+        StepCause::Control => RoutingReason::Control,
+        StepCause::Cost if !step.has_stayed() => RoutingReason::NoSaving,
+        StepCause::Cost => RoutingReason::Conversation,
+        StepCause::Quality if step.turn.is_tool_step => RoutingReason::Conversation,
+        StepCause::Quality if step.progress.is_paced => RoutingReason::Pacing,
+        StepCause::Quality => RoutingReason::Predicted,
+    }
+}
+
+fn predict(services: &Services, route: &RouteView, request: &Admitted, task: &Task) -> Option<GoodEnough> {
+    let (verdict, floor) = (route.verdict(task)?, route.stored.spec.quality_floor().get());
+    let unpaced = verdict.good_enough(floor);
+    let paced = route.policy().pacing_quality_min.map(|second_floor| {
+        verdict.good_enough(paced_floor(floor, second_floor.get(), budget_pressure(services, request)))
+    });
+    Some(GoodEnough { unpaced, paced: paced.unwrap_or(unpaced) })
 }
 
 /// Returns the highest pressure among the request's budgets of dollars. A cheaper model saves no tokens.
@@ -120,13 +129,4 @@ fn budget_pressure(services: &Services, request: &Admitted) -> f64 {
         pressure(spent, budget.spec().limit, account.window(), ledger.time())
     });
     pressures.fold(0.0, f64::max)
-}
-
-/// A conversation always moves to a better target, because the floor depends on that.
-fn should_stay(route: &RouteView, request: &Admitted, current: usize, chosen: usize) -> bool {
-    let [from, to] = [current, chosen].map(|index| &route.models[index].spec.price);
-    let prompt = Tokens::new((request.inference.client_len() / BYTES_PER_TOKEN) as u64);
-    chosen != route.best
-        && ListPrice::of(to).blended() < ListPrice::of(from).blended()
-        && !moving_pays(from, to, prompt)
 }

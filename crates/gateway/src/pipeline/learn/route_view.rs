@@ -3,8 +3,10 @@
 use crate::learner::{RouteEpoch, hint_key};
 use crate::node_context::NodeContext;
 use crate::request::Admitted;
+use quorate_catalog::internal::{Coverage, LEVEL_OPTIONS, LearningDetails};
 use quorate_catalog::learning::{ListPrice, RouterVersion};
-use quorate_catalog::{ApiKey, LearningPolicy, Model, Route};
+use quorate_catalog::{ApiKey, LearningPolicy, Model, Prices, Route};
+use quorate_routing::internal::{CostModel, Task, Verdict, judge_task};
 use std::sync::Arc;
 
 /// The route's settings, targets and router, read under one lock.
@@ -17,6 +19,10 @@ pub(super) struct RouteView {
     pub(super) best: usize,
     pub(super) version: Option<Arc<RouterVersion>>,
     pub(super) has_retreated: bool,
+    pub(super) n_examples: usize,
+    /// Whether the task is read among its instructions. A router from before level 5 knows only bare questions.
+    pub(super) reads_tasks: bool,
+    details: Arc<LearningDetails>,
     /// It is lowered while samples keep failing, because they may still cost money.
     pub(super) sample_rate: f64,
 }
@@ -24,10 +30,12 @@ pub(super) struct RouteView {
 impl RouteView {
     /// Returns `None` if the route was deleted while the request waited.
     pub(super) fn of(node: &NodeContext, request: &Admitted) -> Option<Self> {
+        let level = node.replica.membership().read().level();
         let (catalog, name) = (node.catalog(), &request.route.spec.name);
         let state = catalog.learning().get(name)?;
         let (models, version) = (catalog.learned_models(state)?, state.active_version().cloned());
         let dearest = || ListPrice::dearest(models.iter().map(|model| ListPrice::of(&model.spec.price)));
+        let details = catalog.learning_details().get(name).cloned().unwrap_or_default();
         Some(Self {
             id: (name.clone(), state.epoch),
             stored: Arc::clone(&request.route),
@@ -36,6 +44,10 @@ impl RouteView {
             has_retreated: state.retreat.is_some(),
             sample_rate: request.route.spec.learning_policy().sample_rate.get()
                 / if state.totals.is_failing() { 10.0 } else { 1.0 },
+            n_examples: state.examples.len(),
+            reads_tasks: level >= LEVEL_OPTIONS
+                && state.active.is_none_or(|it| details.coverage.contains_key(&it)),
+            details,
             models,
             version,
         })
@@ -43,6 +55,18 @@ impl RouteView {
 
     pub(super) fn policy(&self) -> &LearningPolicy {
         self.stored.spec.learning_policy()
+    }
+
+    /// Returns the router's predictions, unless there is no router or the task is unfamiliar to it.
+    pub(super) fn verdict(&self, task: &Task) -> Option<Verdict<'_>> {
+        let version = self.version.as_ref()?;
+        let coverage: Option<&Coverage> = self.details.coverage.get(&version.number).map(Arc::as_ref);
+        judge_task(&version.router, coverage, task, self.client())
+    }
+
+    pub(super) fn with_costs<T>(&self, read: impl FnOnce(&CostModel<'_>) -> T) -> T {
+        let prices: Vec<&Prices> = self.models.iter().map(|model| &model.spec.price).collect();
+        read(&CostModel { prices: &prices, best: self.best, observed: &self.details.recent })
     }
 
     pub(super) fn index_of(&self, model: &Model) -> Option<usize> {

@@ -1,5 +1,6 @@
 //! The calls to providers that one sample makes. The budget `learning:ROUTE` pays for them, and no client does.
 
+use crate::billing::by_class;
 use crate::learner::RouteEpoch;
 use crate::pipeline::dispatch::run_child;
 use crate::pipeline::run_input_guardrails::Screened;
@@ -7,6 +8,7 @@ use crate::pipeline::services::Services;
 use crate::request::{Admitted, Exchange, Outcome, StreamCopy};
 use axum::body::to_bytes;
 use bytes::Bytes;
+use quorate_catalog::BillableUsage;
 use quorate_catalog::learning::LearningTotals;
 use quorate_rules::internal::Purpose;
 use std::sync::Arc;
@@ -22,6 +24,13 @@ pub(super) struct SampleCalls {
     pub(super) route: RouteEpoch,
 }
 
+/// A whole response in the internal format.
+#[derive(Clone)]
+pub(super) struct Reply {
+    pub(super) body: Bytes,
+    pub(super) usage: Option<BillableUsage>,
+}
+
 impl SampleCalls {
     /// Replaces the client's budgets by the route's.
     pub(super) fn charge_to_learning(&self, request: &mut Admitted) {
@@ -29,20 +38,21 @@ impl SampleCalls {
         request.payer.learning_route = Some(self.route.0.clone());
     }
 
-    /// Returns the whole response in the internal format, or an error code.
-    pub(super) async fn send(&self, mut request: Screened) -> Result<Bytes, &'static str> {
+    /// Returns the response, or an error code.
+    pub(super) async fn send(&self, mut request: Screened) -> Result<Reply, &'static str> {
         self.charge_to_learning(&mut request);
         let timeout = self.services.limits.request_time.or(Some(TIMEOUT));
         let (response, end) =
             run_child(&self.services, &self.parent, request, timeout, |_, exchange, outcome| {
-                (exchange.charged.total().money.get(), check_complete(exchange, outcome))
+                let usage = check_complete(exchange, outcome).map(|()| exchange.usage.as_ref().map(by_class));
+                (exchange.charged.total().money.get(), usage)
             });
         let body =
             async { to_bytes(response.await.ok()?.into_body(), StreamCopy::BYTES_MAX).await.ok() }.await;
-        let (learning_nano_usd, result) = end.await.map_err(|_| "the node is stopping")?;
+        let (learning_nano_usd, usage) = end.await.map_err(|_| "the node is stopping")?;
         let totals = LearningTotals { learning_nano_usd, ..LearningTotals::default() };
-        self.services.learner.reports.add_totals(&self.route, totals);
-        result.and(body.ok_or("its response is too long"))
+        self.services.learner.reports.add(&self.route, totals, |_| ());
+        Ok(Reply { usage: usage?, body: body.ok_or("its response is too long")? })
     }
 }
 

@@ -35,7 +35,7 @@ fn samples_until_retreat(examples: &[Arc<Example>], lost_percent: u8, seed: u64)
     let mut rng = SeededRng::of_request(seed);
     let Split { mut training, held_out } = Split::new(examples, 3_500, &mut rng)?.judged(&mut rng);
     let (floor, error_rate) = (Fraction::percent(95), LearningPolicy::DEFAULT.judge_error_rate);
-    let mut router = fit(&training)?;
+    let mut router = fit(&training)?.0;
     for (count, mut example) in (1..).zip(held_out) {
         if rng.sample_percent(lost_percent) {
             Arc::make_mut(&mut example).scores[1 - STRONG] = Fixed::new(0.0);
@@ -48,7 +48,7 @@ fn samples_until_retreat(examples: &[Arc<Example>], lost_percent: u8, seed: u64)
             return Ok(Some(count));
         }
         if training.len() >= router.inputs.examples * 11 / 10 {
-            router = fit(&training)?;
+            router = fit(&training)?.0;
         }
     }
     Ok(None)

@@ -5,7 +5,8 @@ use crate::two_targets::{FLOOR, STRONG, fit};
 use anyhow::{Context, Result, ensure};
 use quorate_catalog::learning::Example;
 use quorate_routing::SeededRng;
-use quorate_routing::learned::{choose, predicted_loss};
+use quorate_routing::internal::{Task, judge_task};
+use quorate_routing::learned::predicted_loss;
 use std::sync::Arc;
 
 const APGR_MIN: f64 = 0.63;
@@ -43,10 +44,14 @@ fn row(name: &str, examples: &[Arc<Example>], count: usize, is_judged: bool) -> 
     for mut rng in (0..SHUFFLES).map(SeededRng::of_request) {
         let split = Split::new(examples, count, &mut rng)?;
         let Split { training, held_out } = if is_judged { split.judged(&mut rng) } else { split };
-        let router = fit(&training)?;
+        let (router, coverage) = fit(&training)?;
+        let choose = |example: &Example| {
+            let task = Task { prompt: example.prompt.clone(), others: Vec::new(), is_follow_up: false };
+            judge_task(&router, Some(&coverage), &task, 0).map_or(STRONG, |verdict| verdict.choice(FLOOR))
+        };
         let predictor = router.predictors.first().context("the cheap model counts as the best")?;
         let sum = |value: &dyn Fn(&Example, usize) -> f64| -> f64 {
-            held_out.iter().map(|it| value(it, choose(&router, &it.prompt, FLOOR))).sum()
+            held_out.iter().map(|it| value(it, choose(it))).sum()
         };
         let quality = sum(&|it, to| it.scores[to].get()) / sum(&|it, _| it.scores[STRONG].get());
         let loss = |it: &Example| it.scores[STRONG].get() - it.scores[predictor.target].get();

@@ -55,7 +55,7 @@ fn check(examples: &[Arc<Example>], months: Range<usize>, n_requests: usize) -> 
     for month in months {
         let mut rng = SeededRng::of_request(month as u64);
         let Split { training, held_out } = Split::new(examples, 3_500, &mut rng)?;
-        let (router, requests) = (fit(&training)?, demand(&held_out, month, n_requests, &mut rng));
+        let (router, requests) = (fit(&training)?.0, demand(&held_out, month, n_requests, &mut rng));
         let unpaced = run(&router, &requests, FLOOR)?.served;
         let Month { served, billed, quality } = run(&router, &requests, PACING_FLOOR)?;
         println!("| {} | {unpaced:.1} % | {served:.2} % | {billed:.1} % | {quality:.1} % |", month + 1);
