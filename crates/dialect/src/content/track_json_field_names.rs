@@ -7,9 +7,11 @@ const NAME_BYTES_MAX: usize = 64;
 /// Only this many of the innermost lists and objects are remembered.
 const CONTAINERS_MAX: usize = 16;
 /// These fields have the name of their object, as in `"phone": {"number": 1}`.
-const GENERIC_FIELDS: [&str; 2] = ["number", "value"];
+const GENERIC_FIELDS: [&str; 3] = ["number", "value", "ParameterValue"];
 /// The values of these fields add to that name, as in `{"type": "mobile", "number": 1}`.
 const TYPE_FIELDS: [&str; 5] = ["key", "kind", "label", "system", "type"];
+/// The values of these fields end the name of a value, as in `{"name": "DB_PASSWORD", "type": "text", "value": 1}`.
+const NAME_FIELDS: [&str; 5] = ["key", "name", "OptionName", "ParameterKey", "ParameterName"];
 
 /// The names near the current position. An empty name is none.
 #[derive(Default)]
@@ -22,6 +24,8 @@ pub(super) struct ValueNames {
 
 struct Container {
     name: String,
+    /// The value of its last field of [`NAME_FIELDS`], after a space.
+    setting: String,
     is_list: bool,
 }
 
@@ -49,12 +53,20 @@ impl ValueNames {
             ("\"", _) => self.last = Some(String::new()),
             (":", Some(object)) if self.last.as_ref().is_some_and(|it| is_among(&GENERIC_FIELDS, it)) => {
                 self.current.clone_from(&object.name);
+                // The name beside a number is its owner's.
+                if self.last.as_ref().is_some_and(|it| !it.eq_ignore_ascii_case("number")) {
+                    self.current.push_str(&object.setting);
+                }
             }
             (":", _) => self.current = self.last.take().unwrap_or_default(),
             (",", Some(list)) if list.is_list => self.current.clone_from(&list.name),
             (",", Some(object)) => {
                 if is_among(&TYPE_FIELDS, &self.current) && object.name.len() < NAME_BYTES_MAX {
                     object.name.extend([" ", self.last.as_deref().unwrap_or_default()]);
+                }
+                if is_among(&NAME_FIELDS, &self.current) {
+                    object.setting.clear();
+                    object.setting.extend([" ", self.last.as_deref().unwrap_or_default()]);
                 }
                 self.current.clear();
             }
@@ -72,6 +84,6 @@ impl ValueNames {
             self.containers.pop_front();
         }
         let name = if is_list { self.current.clone() } else { std::mem::take(&mut self.current) };
-        self.containers.push_back(Container { name, is_list });
+        self.containers.push_back(Container { name, setting: String::new(), is_list });
     }
 }
