@@ -17,6 +17,7 @@ mod named_numbers;
 mod national_ids;
 mod neighbours;
 mod patterns;
+mod phone_names;
 mod phone_numbers;
 mod phrase_start_prefilter;
 pub(crate) mod scan;

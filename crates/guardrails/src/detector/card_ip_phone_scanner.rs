@@ -1,7 +1,6 @@
 //! Finds cards, IBANs, IP addresses, phone numbers and national ids in one pass, so that none is mistaken for
 //! another.
 
-use super::context::is_named;
 use super::named_numbers::NamedNumber;
 use super::neighbours::continues_token;
 use super::scan::{Decided, Finder, Input, Match};
@@ -55,7 +54,7 @@ impl Finder for Numbers {
             return Ok(None);
         }
         for kind in self.national_ids.iter().chain(others) {
-            if let Some(end) = kind.read(input, at, || is_named(input, at, kind.names()))? {
+            if let Some(end) = kind.read(input, at, || kind.is_named(input, at))? {
                 return Ok(Some(Match::new(at..end, kind.label())));
             }
         }
@@ -72,7 +71,9 @@ impl Finder for Numbers {
 fn is_short(text: &[u8]) -> bool {
     // The text is padded with spaces, so a number that may go on is not short.
     let block = Block::<1>::of(text);
-    let others = block.within(&(b':'..=b'~')) | block.equal(b',') | block.equal(b'\n') | block.equal(b'/');
+    // A slash may follow an area code.
+    let slashes = if text[0] == b'0' { 0 } else { block.equal(b'/') };
+    let others = block.within(&(b':'..=b'~')) | block.equal(b',') | block.equal(b'\n') | slashes;
     others != 0 && (block.within(&(b'0'..=b'9')) & (others - 1) & !others).count_ones() < 6
 }
 

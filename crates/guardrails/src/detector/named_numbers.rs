@@ -1,6 +1,8 @@
 //! The kinds of number that are recognised more readily after their name, or in a column with that title.
 
+use super::context::is_named;
 use super::national_ids::NationalId;
+use super::phone_names::is_named_abroad;
 use super::scan::{Decided, Input};
 use super::{account_numbers, phone_numbers};
 
@@ -29,6 +31,11 @@ impl NamedNumber {
             Self::Phone => phone_numbers::NAMES,
             Self::Id(id) => id.names,
         }
+    }
+
+    /// Returns whether the text before a position names this kind.
+    pub(super) fn is_named(self, input: Input<'_>, at: usize) -> bool {
+        is_named(input, at, self.names()) || (matches!(self, Self::Phone) && is_named_abroad(input, at))
     }
 
     /// Returns words of which a column's title must have one. Few and rare ones keep the search fast.

@@ -27,7 +27,7 @@ struct Shape {
     n_spaces: usize,
     /// The group that is in brackets.
     bracketed: Option<usize>,
-    /// Whether two spaces separate groups, as they do the columns of a table.
+    /// Whether two spaces or a slash separate groups, as they do the columns of a table or the parts of a path.
     has_wide_gap: bool,
 }
 
@@ -57,6 +57,10 @@ pub(super) fn phone(input: Input<'_>, at: usize, is_named: impl Fn() -> bool) ->
                 position = next;
             }
             (b'.', None) => (shape.n_dots, position) = (shape.n_dots + 1, position + 1),
+            // German has a slash after the area code.
+            (b'/', None) if shape.n_groups == 1 && shape.n_digits >= 3 && input.byte(at)? == b'0' => {
+                (shape.has_wide_gap, position) = (true, position + 1);
+            }
             (next, None) if next == b'(' || is_bracketed => {}
             _ => break,
         }
@@ -94,7 +98,7 @@ impl Shape {
         (self.n_groups, self.n_digits) = (self.n_groups + 1, self.n_digits + length);
     }
 
-    /// Rules out fractions, OIDs, dates and US social security numbers.
+    /// Rules out fractions, OIDs, dates, constants and US social security numbers.
     fn is_possible(&self, text: &[u8]) -> bool {
         if self.n_digits < 7 {
             return false;
@@ -108,6 +112,12 @@ impl Shape {
             ([4, 2, 2], _) | ([4, 2, 2, ..], [b'1' | b'2', _, _, _, b'-', ..]) => true,
             ([5 | 6, 2, 2], [b'+', .., b'-', b'0' | b'1', _, b'-', _, _]) => true,
             ([2, 2, 4, ..] | [3, 2, 4], _) => text[0] != b'+',
+            // A power of two is a flag, and one less is a limit or a mask.
+            ([_], _) => str::from_utf8(text)
+                .ok()
+                .filter(|it| !it.starts_with(['0', '+']))
+                .and_then(|it| it.parse::<u64>().ok())
+                .is_some_and(|it| it.is_power_of_two() || (it + 1).is_power_of_two()),
             _ => false,
         };
         !is_decimal && !is_other
@@ -135,6 +145,9 @@ impl Shape {
                 || has_word(input.behind(at, 24), &["hex", "bytes", "buffer"]));
         // One neighbour may be a row's number, a postcode or a word such as "de". Two make a row of numbers,
         // and so does one of four digits, as in a hex dump.
+        if input.before(at, 1) == b'-' && number_before(input, at - 1) > 0 {
+            return Ok(false);
+        }
         let (before, after) = (number_before(input, at), number_after(input, end)?);
         let is_in_row = match (before, after) {
             (0, 0) => false,
