@@ -9,13 +9,22 @@ mod assignments;
 mod azure_keys;
 mod card_ip_phone_scanner;
 mod columns;
+mod command_operands;
+mod command_options;
+mod commands;
+mod connection_strings;
 mod context;
+mod cues;
 mod email;
+mod interface_texts;
 mod ip_addresses;
+mod literals;
 pub(crate) mod masks;
 mod named_numbers;
 mod national_ids;
 mod neighbours;
+mod pairs;
+mod password_words;
 mod patterns;
 mod phone_names;
 mod phone_numbers;
@@ -23,6 +32,7 @@ mod phrase_start_prefilter;
 pub(crate) mod scan;
 mod secret_values;
 mod secrets;
+mod sentences;
 mod table;
 mod words;
 
@@ -52,11 +62,7 @@ impl Detector {
     pub fn new(spec: &GuardrailSpec) -> Result<Self, String> {
         let scanners: Vec<Box<dyn Scan>> = match spec.kind {
             GuardrailKind::Pii => pii(spec)?,
-            GuardrailKind::Secrets => vec![
-                Box::new(secrets::Secrets::new()),
-                Box::new(azure_keys::AzureKeys::new()),
-                Box::new(assignments::Assignments::new()),
-            ],
+            GuardrailKind::Secrets => secret_scanners(),
             GuardrailKind::Words => vec![Box::new(words::Words::new(&spec.words)?)],
             GuardrailKind::Patterns => patterns::Patterns::scanners(&spec.patterns)?,
             GuardrailKind::Webhook
@@ -93,6 +99,19 @@ fn pii_label(entity: &str) -> Option<&'static str> {
         "IP" | "IP_ADDRESS" => IP,
         other => NATIONAL_IDS.iter().find(|id| id.label == other)?.label,
     })
+}
+
+fn secret_scanners() -> Vec<Box<dyn Scan>> {
+    let [ascii_cues, other_cues] = cues::Cues::scanners();
+    vec![
+        Box::new(secrets::Secrets::new()),
+        Box::new(azure_keys::AzureKeys::new()),
+        Box::new(assignments::Assignments::new()),
+        Box::new(command_options::CommandOptions::new()),
+        Box::new(connection_strings::Logins),
+        Box::new(ascii_cues),
+        Box::new(other_cues),
+    ]
 }
 
 fn pii(spec: &GuardrailSpec) -> Result<Vec<Box<dyn Scan>>, String> {

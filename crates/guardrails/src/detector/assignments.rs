@@ -5,21 +5,33 @@
 
 use super::azure_keys::azure_key;
 use super::context::{ends_with_word, has_word, searcher, split_gap, split_run, strip_word};
+use super::interface_texts::{is_route, is_translation};
+use super::literals::{VALUE_BYTES_MAX, quoted, spaces};
 use super::scan::{Decided, Finder, Input, Match};
-use super::secret_values::{count_numbers, is_description, is_password, is_token};
-use super::secrets::{AWS_KEY, PASSWORD, prefixed_secret};
+use super::secret_values::{
+    BASE64, PASSWORD, count_numbers, decode_base64, is_description, is_evident_password, is_password,
+    is_token,
+};
+use super::secrets::{AWS_KEY, prefixed_secret};
+use super::{pairs, sentences};
 use aho_corasick::AhoCorasick;
 use std::ops::Range;
 
 pub(super) const SECRET: &str = "SECRET";
 const NAME_BYTES_MAX: usize = 64;
-const VALUE_BYTES_MAX: usize = 4_096;
 const PASSWORD_BYTES: Range<usize> = 6..129;
-const BASE64: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-const SPACES_MAX: usize = 32;
 /// Every name has one of these within its last [`STEM_DISTANCE_BYTES`].
-const STEMS: [&str; 9] = ["pass", "pwd", "secret", "token", "key", "auth", "bearer", "basic", "sig"];
+const STEMS: [&str; 10] =
+    ["pass", "pwd", "secret", "token", "key", "auth", "bearer", "basic", "ig=", "gnature"];
 const STEM_DISTANCE_BYTES: usize = 16;
+/// The last letters of every name that [`Kind::of`] knows. They rule out most words with a stem cheaply.
+#[rustfmt::skip]
+const ENDINGS: [&[u8; 3]; 18] = [
+    b"key", b"ken", b"ord", b"swd", b"ase", b"ass", b"pwd", b"ret", b"uth", b"ion", b"ure", b"sig", b"rer",
+    b"sic", b"lue", b"rod", b"dev", b"ata",
+];
+/// In a connection string of libpq, one of these comes before the password.
+const LIBPQ_PARAMETERS: &[&str] = &["host", "hostaddr", "port", "dbname", "user", "sslmode"];
 #[rustfmt::skip]
 const PASSWORD_NAMES: &[&str] = &[
     "password", "pgpassword", "passwd", "passphrase", "requirepass", "sshpass",
@@ -35,6 +47,7 @@ const KEY_KINDS: &[&str] = &[
 const PUBLIC_KINDS: &[&str] = &[
     "public", "pub", "publishable", "site", "gpg", "cache", "next", "page", "pagination", "continuation",
     "idempotency", "request", "client", "sync", "change", "lock", "key", "partition", "object",
+    "starting", "forward", "backward", "creation",
 ];
 
 /// What a name says about its value.
@@ -63,6 +76,10 @@ enum Operator {
     Space,
     /// `<name>value<`.
     Tag,
+    /// `name: NAME, value: value`.
+    Pair,
+    /// `<property name="name">value<`, which is also how Android writes translations.
+    Element,
 }
 
 struct Assignment<'a> {
@@ -87,9 +104,12 @@ impl Finder for Assignments {
         loop {
             start += self.0.find(&text[start..])?.start();
             let length = text[start..].iter().take(STEM_DISTANCE_BYTES).position(|it| !is_word_byte(*it));
-            match length.map(|length| start + length) {
-                Some(end) if end >= from => return Some(end..end + 1),
-                Some(_) | None => start += 1,
+            // A kubeconfig has `client-key-data`.
+            let has_data = |end: usize| text[end..].starts_with(b"-data") && text.len() > end + 5;
+            match length.map(|length| start + length).map(|end| if has_data(end) { end + 5 } else { end }) {
+                Some(end) if end >= from && may_end_name(text, end) => return Some(end..end + 1),
+                Some(end) => start = end,
+                None => start += 1,
             }
         }
     }
@@ -99,19 +119,38 @@ impl Finder for Assignments {
     }
 
     fn match_at(&self, input: Input<'_>, at: usize) -> Decided<Option<Match>> {
-        if !b" \t\r\n(=:>\"'\\".contains(&input.byte(at)?) {
-            return Ok(None);
-        }
         let (before, name) = split_run(input.behind(at, NAME_BYTES_MAX), is_name_byte);
         let Some(kind) = Kind::of(before, name) else { return Ok(None) };
-        let Some((operator, start)) = operator(input, at, before)? else { return Ok(None) };
-        let Some(found) = Assignment { name, kind, operator, before }.read(input, start)? else {
+        // These spellings are too common in code to be cues.
+        if matches!(name, b"pass" | b"pwd" | b"passwd" | b"PASSWORD")
+            && before.strip_suffix(b" ").is_some_and(|it| ends_with_word(it, &["my", "the", "our"]))
+            && let Some(found) = sentences::password_after(input, at - name.len()..at)?
+        {
+            return Ok(Some(found));
+        }
+        let Some((operator, start)) = operator(input, at, before, name.starts_with(b"--"))? else {
             return Ok(None);
         };
-        // A vendor's own label says more.
-        let known = prefixed_secret(input, found.range.start)?.or(azure_key(input, found.range.start)?);
-        Ok(Some(Match { label: known.map_or(found.label, |known| known.label), ..found }))
+        Assignment { name, kind, operator, before }.find(input, start)
     }
+}
+
+/// Reads an object that has a secret's value before its name, from the byte after the word `value`.
+pub(super) fn value_before_name(input: Input<'_>, at: usize) -> Decided<Option<Match>> {
+    let Some((start, name)) = pairs::reversed(input, at - 1)? else { return Ok(None) };
+    let (before, name) = split_run(&input.text.as_bytes()[name], is_name_byte);
+    let Some(kind) = Kind::of(before, name) else { return Ok(None) };
+    Assignment { name, kind, operator: Operator::Pair, before }.find(input, start)
+}
+
+/// Returns whether the word that ends here may be a name, judging by its last letters and the next byte.
+fn may_end_name(text: &[u8], end: usize) -> bool {
+    let ending =
+        || split_gap(&text[..end]).0.last_chunk().map(|it: &[u8; 3]| it.map(|it| it.to_ascii_lowercase()));
+    matches!(
+        text[end],
+        b' ' | b'\t' | b'\r' | b'\n' | b'(' | b'=' | b':' | b'<' | b'>' | b'"' | b'\'' | b'\\' | b','
+    ) && ending().is_some_and(|it| ENDINGS.contains(&&it))
 }
 
 const fn is_word_byte(byte: u8) -> bool {
@@ -151,7 +190,17 @@ impl Kind {
                 Self::Password
             }
             _ if is(&["secret", "apikey", "secretkey", "pass", "pwd"]) => Self::Secret,
-            _ if is(&["authtoken", "accesstoken", "auth", "authorization", "amz signature"]) => Self::Token,
+            _ if is(&[
+                "authtoken",
+                "accesstoken",
+                "auth",
+                "authorization",
+                "amz signature",
+                "client key data",
+            ]) =>
+            {
+                Self::Token
+            }
             b"sig" if matches!(before, [.., b'?' | b'&' | b';']) => Self::Token,
             _ if is(&["bearer"]) => Self::Bearer,
             _ if is(&["basic"]) => Self::Basic,
@@ -160,12 +209,21 @@ impl Kind {
     }
 }
 
-fn spaces(input: Input<'_>, at: usize) -> Decided<usize> {
-    input.run(at, SPACES_MAX, |byte| matches!(byte, b' ' | b'\t'))
-}
-
 /// Reads the operator after a name, and returns where the value or its quote starts.
-fn operator(input: Input<'_>, name_end: usize, before: &[u8]) -> Decided<Option<(Operator, usize)>> {
+fn operator(
+    input: Input<'_>,
+    name_end: usize,
+    before: &[u8],
+    is_option: bool,
+) -> Decided<Option<(Operator, usize)>> {
+    if pairs::opens_name(before) {
+        if let Some(start) = pairs::element_after(input, name_end)? {
+            return Ok(Some((Operator::Tag, start)));
+        }
+        if let Some(start) = pairs::value_after(input, name_end)? {
+            return Ok(Some((Operator::Pair, start)));
+        }
+    }
     let closed = input.run(name_end, 3, |byte| b"\\\"']".contains(&byte))?;
     let at = spaces(input, closed)?;
     let end = input.run(at, 3, |byte| b"=:>".contains(&byte))?;
@@ -185,22 +243,14 @@ fn operator(input: Input<'_>, name_end: usize, before: &[u8]) -> Decided<Option<
             if has_type { (Operator::Spaced, type_end + 2) } else { (Operator::Colon, start) }
         }
         b">" if before.ends_with(b"<") => (Operator::Tag, start),
-        // `<add key="name" value="value"/>`
-        b"" if closed > name_end && input.starts_with(at, "value=")? => {
-            (Operator::Spaced, at + "value=".len())
-        }
-        // The environment of a container in Kubernetes.
-        b"" if before.ends_with(b"name: ") => {
-            let field = input.run(at, SPACES_MAX, |byte| byte.is_ascii_whitespace())?;
-            return Ok(input
-                .starts_with(field, "value: ")?
-                .then_some((Operator::Colon, field + "value: ".len())));
-        }
+        b">" if closed > name_end && pairs::opens_name(before) => (Operator::Element, start),
         // `setName("value")` and `set("name", "value")`
         b"" if input.starts_with(name_end, "(\"")? || input.starts_with(name_end, "('")? => {
             (Operator::Space, name_end + 1)
         }
-        b"" if matches!(before, [.., b'(', b'"' | b'\'']) && input.byte(at)? == b',' => {
+        b"" if (matches!(before, [.., b'(', b'"' | b'\'']) || (is_option && closed > name_end))
+            && input.byte(at)? == b',' =>
+        {
             (Operator::Space, spaces(input, at + 1)?)
         }
         b"" if closed == name_end && start > name_end => (Operator::Space, start),
@@ -208,33 +258,17 @@ fn operator(input: Input<'_>, name_end: usize, before: &[u8]) -> Decided<Option<
     }))
 }
 
-/// Returns the content of the string literal that starts here, which may itself be within a JSON string.
-fn quoted(input: Input<'_>, at: usize) -> Decided<Option<Range<usize>>> {
-    let is_nested = input.byte(at)? == b'\\';
-    let start = input.run(at, 1, |byte| b"\\br".contains(&byte))? + 1;
-    let quote = input.byte(start - 1)?;
-    if !b"\"'`".contains(&quote) {
-        return Ok(None);
-    }
-    // The value of a field is decoded already, and has no closing quote.
-    let (is_field, mut end) = (start == input.value_start, start);
-    while end < start + VALUE_BYTES_MAX {
-        match input.byte(end)? {
-            0 | b'\n' | b'\r' => return Ok(is_field.then_some(start..end)),
-            _ if is_field => end += 1,
-            b'\\' if is_nested && input.byte(end + 1)? == quote => return Ok(Some(start..end)),
-            b'\\' => end += 2,
-            byte if byte == quote => return Ok(Some(start..end)),
-            _ => end += 1,
-        }
-    }
-    Ok(None)
-}
-
 impl Assignment<'_> {
+    /// Returns the secret that starts here, with its vendor's label if it has one.
+    fn find(&self, input: Input<'_>, at: usize) -> Decided<Option<Match>> {
+        let Some(found) = self.read(input, at)? else { return Ok(None) };
+        let known = prefixed_secret(input, found.range.start)?.or(azure_key(input, found.range.start)?);
+        Ok(Some(Match { label: known.map_or(found.label, |known| known.label), ..found }))
+    }
+
     /// Returns the value that starts here, if it is a secret.
     fn read(&self, input: Input<'_>, at: usize) -> Decided<Option<Match>> {
-        let literal = quoted(input, at)?;
+        let literal = quoted(input, at)?.or(self.braced(input, at)?);
         let is_quoted = literal.is_some();
         let range = literal.map_or_else(|| self.bare(input, at), Ok)?;
         let Some(value) = input.text.get(range.clone()).filter(|it| it.len() >= PASSWORD_BYTES.start) else {
@@ -249,7 +283,10 @@ impl Assignment<'_> {
             return Ok(Some(Match::new(range, AWS_KEY)));
         }
         let is_secret = match self.kind {
-            _ if self.operator == Operator::Tag && !input.starts_with(range.end, "</")? => false,
+            _ if self.is_in_element() && !input.starts_with(range.end, "</")? => false,
+            _ if self.operator == Operator::Element && !is_evident_password(value) => false,
+            // A shell runs what stands between backticks.
+            _ if self.operator == Operator::Tight && input.byte(at)? == b'`' && value.contains(' ') => false,
             Kind::Basic => has_user_and_password(value),
             _ if !is_quoted && self.is_expression(value, next) => false,
             Kind::Bearer => is_token(value),
@@ -257,7 +294,47 @@ impl Assignment<'_> {
             Kind::Token => is_token(value),
             Kind::Password | Kind::Secret => is_token(value) || self.is_chosen(value, is_quoted, next),
         };
+        let is_secret = is_secret
+            && !is_route(value)
+            && !is_translation(self.name, value, self.is_setting() && self.operator != Operator::Tag);
         Ok(is_secret.then(|| Match::new(range, if self.kind == Kind::Password { PASSWORD } else { SECRET })))
+    }
+
+    /// Returns the content of the braces that ODBC uses as quotes. Templates have the name of a variable there.
+    fn braced(&self, input: Input<'_>, at: usize) -> Decided<Option<Range<usize>>> {
+        if !self.is_parameter() || input.byte(at)? != b'{' {
+            return Ok(None);
+        }
+        let end = input.run(at + 1, PASSWORD_BYTES.end, |byte| byte.is_ascii_graphic() && byte != b'}')?;
+        let is_password = is_evident_password(&input.text[at + 1..end].replace([';', '='], ""));
+        Ok((input.byte(end)? == b'}' && is_password).then_some(at + 1..end))
+    }
+
+    const fn is_in_element(&self) -> bool {
+        matches!(self.operator, Operator::Tag | Operator::Element)
+    }
+
+    /// Returns whether it is the value of an option, as in `--from-literal=password=` and `--set db.password=`.
+    fn follows_option(&self) -> bool {
+        let before = split_run(self.before, |byte| b"\"'".contains(&byte)).0;
+        let Some((b'=' | b' ', head)) = before.split_last() else { return false };
+        matches!(split_run(head, is_name_byte), ([.., b' '], [b'-', _, ..]))
+    }
+
+    /// Returns whether it follows a comma in the options of `mount`, or after the address of a Redis server.
+    fn is_in_list(&self) -> bool {
+        let Some(before) = self.before.strip_suffix(b",") else { return false };
+        let (head, list) = split_run(before, |byte| byte != b' ');
+        head.ends_with(b" -o ") || list.windows(4).any(|it| it == b":637" || it == b":638")
+    }
+
+    /// Returns whether it follows another parameter of libpq, which has only spaces between them.
+    fn is_libpq_parameter(&self) -> bool {
+        let Some(before) = self.before.strip_suffix(b" ").filter(|it| !it.ends_with(b",")) else {
+            return false;
+        };
+        let head = split_run(before, |byte| !b" =".contains(&byte)).0;
+        head.strip_suffix(b"=").is_some_and(|name| ends_with_word(name, LIBPQ_PARAMETERS))
     }
 
     /// Returns whether the name may be just the word before the value in a sentence.
@@ -272,7 +349,9 @@ impl Assignment<'_> {
     /// Returns whether the name introduces a secret even in a sentence.
     fn is_specific(&self) -> bool {
         let is_compound = self.name.iter().any(|byte| matches!(byte, b'_' | b'-'));
-        self.kind == Kind::Password || is_compound || self.name.eq_ignore_ascii_case(b"token")
+        // In `<input type=password id=a1>`, the name is itself a value.
+        !self.before.ends_with(b"=")
+            && (self.kind == Kind::Password || is_compound || self.name.eq_ignore_ascii_case(b"token"))
     }
 
     /// Returns whether it is a part of a connection string or a query.
@@ -289,11 +368,16 @@ impl Assignment<'_> {
                     // The start of a connection string.
                     || (self.name == b"Password" && matches!(self.before, [] | [.., b'\n' | b'"' | b'\'']))
                     || (self.is_parameter() && !self.name.contains(&b'.'))
+                    || self.is_libpq_parameter()
+|| self.follows_option()
+|| self.is_in_list()
             }
             Operator::Space => {
                 self.name.starts_with(b"--") || self.name == b"requirepass" || self.before.ends_with(b"ENV ")
             }
-            Operator::Tag => true,
+            Operator::Tag | Operator::Element => true,
+            // The environment of a container, or the parameters of a template.
+            Operator::Pair => is_capitals(self.name) || self.before.ends_with(b"ParameterKey="),
             Operator::Spaced | Operator::Colon => false,
         }
     }
@@ -305,7 +389,7 @@ impl Assignment<'_> {
         while end < at + VALUE_BYTES_MAX {
             let is_over = match input.byte(end)? {
                 ..=b' ' | b'"' | b'\'' | b'`' | b'\\' => true,
-                b'<' => !self.is_setting() || self.operator == Operator::Tag || input.byte(end + 1)? == b'/',
+                b'<' => !self.is_setting() || self.is_in_element() || input.byte(end + 1)? == b'/',
                 // The names in a connection string may have spaces, as `User Id` does.
                 b';' if input.byte(end + 1)?.is_ascii_uppercase()
                     && input
@@ -334,7 +418,7 @@ impl Assignment<'_> {
             }
             end += 1;
         }
-        if self.operator == Operator::Tag {
+        if self.is_in_element() {
             return Ok(at..end);
         }
         Ok(at..at + split_run(&input.text.as_bytes()[at..end], |byte| b",;.:)]}>".contains(&byte)).0.len())
@@ -356,7 +440,7 @@ impl Assignment<'_> {
             _ if value.contains(' ') => {
                 is_password_name && (self.is_setting() || (is_lower_case && value.split(' ').count() >= 4))
             }
-            Operator::Space => is_mixed,
+            Operator::Space => is_mixed || (is_quoted && self.name == b"PASSWORD"),
             _ if self.is_setting() => {
                 is_password_name || is_mixed || (is_capitals(self.name) && !is_description(value))
             }
@@ -369,8 +453,8 @@ impl Assignment<'_> {
             // In code, punctuation follows a variable.
             _ if is_mixed => next <= b' ' || b"\"'\\".contains(&next) || !value.bytes().all(is_name_byte),
             // A plain word counts in YAML, and in INI files, which do not indent as code does.
-            Operator::Colon => is_password_name && is_lower_case && ends_line,
-            Operator::Tight | Operator::Spaced | Operator::Tag => {
+            Operator::Colon | Operator::Pair => is_password_name && is_lower_case && ends_line,
+            Operator::Tight | Operator::Spaced | Operator::Tag | Operator::Element => {
                 is_password_name && is_lower_case && ends_line && matches!(self.before, [] | [.., b'\n'])
             }
         };
@@ -383,6 +467,7 @@ impl Assignment<'_> {
         let is_member = rest.starts_with('.') && !is_token(value);
         if self.is_setting() {
             return (value.contains(['(', '[']) && b"\"')]".contains(&next))
+                || (value.ends_with('(') && !is_token(value))
                 || (is_member && is_description(value));
         }
         let is_variable = rest.is_empty()
@@ -396,6 +481,7 @@ impl Assignment<'_> {
             || is_number
             || next == b'<'
             || value.contains(['(', '[', '{', '|'])
+            || value.trim_end_matches('=').contains("==")
             || value.contains("::")
             || value.contains("->")
     }
@@ -403,11 +489,6 @@ impl Assignment<'_> {
 
 /// Returns whether a value is the Base64 of `USER:PASSWORD`.
 fn has_user_and_password(value: &str) -> bool {
-    let (mut bits, mut decoded) = (0_usize, Vec::new());
-    for (index, byte) in value.trim_end_matches('=').bytes().enumerate() {
-        let Some(digit) = memchr::memchr(byte, BASE64) else { return false };
-        bits = bits << 6 | digit;
-        decoded.extend((index % 4 > 0).then(|| (bits >> (6 - index % 4 * 2)).to_le_bytes()[0]));
-    }
+    let decoded = decode_base64(value).unwrap_or_default();
     str::from_utf8(&decoded).is_ok_and(|text| text.contains(':') && !text.contains(char::is_control))
 }

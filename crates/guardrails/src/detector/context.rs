@@ -28,7 +28,9 @@ fn strip_suffix<'a>(mut text: &'a [u8], phrase: &str) -> Option<&'a [u8]> {
 
 /// Returns the text before the first of these words that ends it, also as a part of an identifier.
 pub(super) fn strip_word<'a>(text: &'a [u8], words: &[&str]) -> Option<&'a [u8]> {
-    words.iter().filter_map(|word| strip_suffix(text, word)).find(|head| match (*head, &text[head.len()..]) {
+    let last = text.last()?.to_ascii_lowercase();
+    let possible = words.iter().filter(|word| word.as_bytes().last() == Some(&last));
+    possible.filter_map(|word| strip_suffix(text, word)).find(|head| match (*head, &text[head.len()..]) {
         ([] | [.., b'\\', b'n' | b'r' | b't'], _) => true,
         // An iPhone has no number.
         ([b'i'] | [.., b' '..=b'@', b'i'], [b'P', ..]) => false,

@@ -1,12 +1,11 @@
 //! Finds credentials whose form gives them away: tokens with a vendor's prefix, private keys, passwords in URLs.
 
 use super::scan::{Decided, Finder, Input, Match, NeedMore};
-use super::secret_values::{is_name_or_dummy, is_url_password};
+use super::secret_values::{PASSWORD, decode_base64, is_name_or_dummy, is_url_password};
 use aho_corasick::{AhoCorasick, MatchKind};
 use std::ops::Range;
 
 pub(super) const AWS_KEY: &str = "AWS_KEY";
-pub(super) const PASSWORD: &str = "PASSWORD";
 const TOKEN_BYTES_MAX: usize = 4_096;
 /// Enough for an RSA key of 8,192 bits with a number before each line.
 const KEY_BYTES_MAX: usize = 16 << 10;
@@ -26,6 +25,8 @@ enum Body {
     Base64(usize),
     JsonWebToken,
     PrivateKey,
+    /// The same in Base64, as in a kubeconfig. A certificate begins alike.
+    EncodedPrivateKey,
     /// `USER:PASSWORD@`.
     UrlPassword,
 }
@@ -50,6 +51,7 @@ const RULES: &[(&[&str], Body, &str)] = &[
     (&["SG."], Body::Dotted(60), "API_KEY"),
     (&["eyJ"], Body::JsonWebToken, "JWT"),
     (&["-----BEGIN "], Body::PrivateKey, "PRIVATE_KEY"),
+    (&["LS0tLS1CRUdJTi"], Body::EncodedPrivateKey, "PRIVATE_KEY"),
     (&["://"], Body::UrlPassword, PASSWORD),
 ];
 
@@ -133,6 +135,14 @@ impl Body {
                 token(run(header_end, |byte| is_url_safe(byte) || byte == b'.')?, 30)
             }
             Self::PrivateKey => private_key(input, start)?.map(|end| at..end),
+            Self::EncodedPrivateKey => {
+                let is_part = |byte: u8| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte);
+                let header = decode_base64(&input.text[at..input.run(at, 56, is_part)?]).unwrap_or_default();
+                if memchr::memmem::find(&header, b"PRIVATE KEY").is_none() {
+                    return Ok(None);
+                }
+                Some(at..input.run(at, KEY_BYTES_MAX, is_part)?)
+            }
             Self::UrlPassword => {
                 let is_part = |byte: u8| byte.is_ascii_graphic() && !b"/@\"'<>".contains(&byte);
                 let colon = input.run(start, 128, |byte| is_part(byte) && byte != b':')?;
@@ -144,8 +154,12 @@ impl Body {
                 let rest =
                     input.run(first_sign, 256, |byte| byte == b'@' || (is_part(byte) && byte != b','))?;
                 let end = first_sign + input.text[first_sign..rest].rfind('@').unwrap_or(0);
-                (input.byte(first_sign)? == b'@' && is_url_password(&input.text[colon + 1..end]))
-                    .then_some(colon + 1..end)
+                // A manual has optional parts in brackets, and a regular expression has groups.
+                let is_syntax = matches!(input.before(colon, 1), b'[' | b'?');
+                (input.byte(first_sign)? == b'@'
+                    && !is_syntax
+                    && is_url_password(&input.text[colon + 1..end]))
+                .then_some(colon + 1..end)
             }
         })
     }

@@ -6,6 +6,7 @@ mod code_and_logs;
 mod conversations;
 mod detectors;
 mod marked_cases;
+mod pasted_text;
 mod service_parts;
 mod services;
 mod streams;
