@@ -1,5 +1,6 @@
 //! Finds email addresses, also percent-encoded as in a URL.
 
+use super::commands::runs;
 use super::context::{ends_with_word, split_gap, split_run};
 use super::scan::{Decided, Finder, Input, Match, is_spaced_letter};
 use std::ops::Range;
@@ -21,6 +22,19 @@ const SSH_DOMAINS: [&str; 2] = ["openssh.com", "libssh.org"];
 const GIT_HOSTS: [&str; 4] = ["bitbucket.", "codeberg.", "git", "ssh."];
 /// No person has these mailboxes. Claude Code names one in every request.
 const NO_REPLY: [&str; 2] = ["noreply", "no-reply"];
+
+/// Templates have these for the reader to replace. The first is in every new catalogue of gettext.
+const STAND_INS: [&str; 9] = [
+    "LL@li.org",
+    "changeme@",
+    "youremail@",
+    "your-email@",
+    "your_email@",
+    "your.email@",
+    "yourname@",
+    "your-name@",
+    "your.name@",
+];
 
 pub(super) struct Email;
 
@@ -111,10 +125,11 @@ fn sign(input: Input<'_>, at: usize) -> Decided<Option<Range<usize>>> {
     Ok(None)
 }
 
-/// Rules out logins, code and the senders of automatic mail.
+/// Rules out logins, code, stand-ins and the senders of automatic mail.
 fn is_mailbox(input: Input<'_>, local: Range<usize>, domain: Range<usize>) -> Decided<bool> {
     let (before, end) = (input.behind(local.start, LOCAL_BYTES_MAX), domain.end);
     let next = input.byte(end)?;
+    let is_stand_in = STAND_INS.iter().any(|it| input.text[local.start..end].starts_with(it));
     let (local, domain) = (&input.text[local], &input.text[domain]);
     let is_in_authority =
         split_run(before, |it| it.is_ascii_graphic() && !b"/?\"',;|<>".contains(&it)).0.ends_with(b"://");
@@ -123,6 +138,7 @@ fn is_mailbox(input: Input<'_>, local: Range<usize>, domain: Range<usize>) -> De
     let is_login = (is_in_authority && !is_user)
         || (before.ends_with(b":") && matches!(local, "pass" | "password"))
         || ends_with_word(split_run(before, |it| b" =".contains(&it)).0, &["ssh"])
+        || follows_ssh_options(before)
         || (next == b':' && matches!(input.byte(end + 1)?, b'/' | b'~'));
     let is_repository = local == "git"
         && (matches!(next, b':' | b'/') || GIT_HOSTS.iter().any(|host| domain.starts_with(host)));
@@ -133,13 +149,26 @@ fn is_mailbox(input: Input<'_>, local: Range<usize>, domain: Range<usize>) -> De
     // In `f'@functools.wraps'`, a string starts with a decorator.
     let is_code = is_code || local.ends_with('\'');
     // Archives of mailing lists also have the ids of messages in their URLs.
-    let is_message_id = ends_with_word(split_gap(before).0, &["message id", "msgid", "in-reply-to"])
-        || (before.ends_with(b"/") && local.bytes().filter(u8::is_ascii_digit).count() > 13);
+    let is_message_id =
+        ends_with_word(split_gap(before).0, &["message id", "msgid", "in-reply-to", "content id", "cid"])
+            || (before.ends_with(b"/") && local.bytes().filter(u8::is_ascii_digit).count() > 13);
     Ok(!is_login
+        && !is_stand_in
         && !is_message_id
         && !is_repository
         && !is_code
         && !NO_REPLY.iter().any(|it| it.eq_ignore_ascii_case(local)))
+}
+
+/// Returns whether a text ends with a command such as `ssh -p 22 -v `, which has no argument but options so far.
+fn follows_ssh_options(before: &[u8]) -> bool {
+    let line = split_run(before, |byte| byte != b'\n').1;
+    let Some(first_option) = memchr::memmem::find(line, b" -") else { return false };
+    let (command, options) = line.split_at(first_option);
+    let words: Vec<_> = options.trim_ascii().split(|byte| *byte == b' ').collect();
+    runs(split_run(command, |byte| byte != b' ').1, &["ssh", "sftp", "ssh-copy-id"])
+        && line.ends_with(b" ")
+        && words.windows(2).all(|pair| pair.iter().any(|word| word.len() == 2 && word[0] == b'-'))
 }
 
 /// Returns the end of a run of letters, digits and some punctuation.

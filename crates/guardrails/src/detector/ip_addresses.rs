@@ -48,12 +48,22 @@ pub(super) fn version_4(input: Input<'_>, at: usize) -> Decided<Option<usize>> {
 /// Returns whether four numbers are rather a version, a section of a document or an OID.
 fn is_numbering(input: Input<'_>, at: usize, end: usize, address: Ipv4Addr) -> Decided<bool> {
     let line = split_run(input.behind(at, CONTEXT_BYTES), |byte| byte != b'\n').1;
+    // The target of a link says nothing about its text.
+    let line = memchr::memmem::rfind(line, b"\">").map_or(line, |tag_end| &line[tag_end + 1..]);
     let (words, gap) = split_gap(line);
     let next = input.byte(end)?;
     if gap.ends_with(b"://") || (next == b':' && input.byte(end + 1)?.is_ascii_digit()) {
         return Ok(false);
     }
     if ends_with_word(words, NUMBERING_WORDS) && !gap.iter().any(|it| it.is_ascii_digit() || *it == b',') {
+        return Ok(true);
+    }
+    // A heading, or its anchor.
+    let is_heading = matches!(line, [.., b'>' | b'"'] | [.., b'#', b' '])
+        && next == b'.'
+        && matches!(input.char(end + 1)?, ' ' | '\u{a0}')
+        && address.octets()[1..].iter().all(|it| *it <= 31);
+    if is_heading || (gap == b"-" && ends_with_word(words, &["id"])) {
         return Ok(true);
     }
     let looks_like_one = match address.octets() {

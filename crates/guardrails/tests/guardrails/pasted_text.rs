@@ -129,8 +129,10 @@ const HARMLESS: &[&str] = &[
     r#"'password' => 'App\Http\ResetPassword2', 'password' => 'yourdbpassword', '--password="' + @pw + '"'"#,
     // Addresses.
     "scheme://user[:password]@host 'userPassword' => 'urn:oid:2.5.4.35' if ($cell > 2147483647) -558 -375 718 1028",
+    r##"<h4 class="title">43.13.2.1. Rollback</h4><a href="proxy.html#id-1.14.9.13"><a href="#ssh">Avsnitt 9.2.1.4"##,
     "user:password@tcp(db)/shop npm:left-pad@1.3.0 actions/checkout@v4 nginx:1a2B3c@sha256:0123",
     "a.py:5432:    x = 1 arn:aws:s3:*:*:bucket:name2 hostname:port:database:username:password",
+    "Language-Team: de <LL@li.org>, yourname@example.com; ssh -p 22 -v ann@host.example; <img src=cid:a1@b.example>",
     // Code.
     "<input type=password id=dp2keypass2 a=b> show('phone1',33554432&flags); password=\"$args{db_password}\"",
     "x ? \"User+Pass\":2==o.ssh?\"a\":1; log(\"Password: Name:%s, x\")\nupdate_password: always\n",
