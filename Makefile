@@ -528,9 +528,12 @@ quality-routing: bench-binaries .venv/ready ## only the accuracy of learned rout
 quality-budgets: bench-binaries .venv/ready ## only what small budgets buy in a simulated working day (SEED=1, a few minutes)
 	QUORATE_BIN=$(BENCH_BIN)/quorate PYTHONPATH=tests:tests/money .venv/bin/python -m working_day --seed $(SEED)
 
+.applications/ready: tests/bench/src/quality/applications.txt | .node/ready
+	@$(call cached_tools,apt-get update -qq; tests/bench/unpack-applications.sh $< "$$tools")
+
 .PHONY: quality
 # The guardrails' false findings are counted in the sources of these packages, and of Cargo's.
-quality: tests/js/node_modules/ready $(patsubst %,.npm-%/ready,access agents mcp)
+quality: .applications/ready tests/js/node_modules/ready $(patsubst %,.npm-%/ready,access agents mcp)
 quality: $(patsubst %,.venv-%/ready,access cluster exporters frameworks lint litellm llama phoenix presidio)
 quality: setup .venv/ready .conda-llama/ready .model-embedder/ready quality-routing ## accuracy of the semantic cache, guardrails, learned routing and budgets (DATA=folder; tests/bench/README.md); needs root
 	cargo fetch --locked

@@ -1,4 +1,4 @@
-//! The source files of this project's pinned dependencies, by package.
+//! The source files of this project's pinned dependencies and of the held-out applications, by package.
 
 use anyhow::{Context, Result};
 use ring::digest::{SHA256, digest};
@@ -72,18 +72,40 @@ pub(super) fn packages(repository: &Path, cargo_home: &Path) -> Result<BTreeMap<
     Ok(packages)
 }
 
-/// Returns two fixed samples of a package's files. The rules were written with the first in view. The second,
+/// Returns a fixed sample of the text files of each application in a folder, by a name such as `npm/keycloakify`.
+pub(super) fn applications(folder: &Path) -> Result<Vec<(String, Vec<String>)>> {
+    let is_text = |path: &Path| {
+        path.extension().is_none_or(|it| it != "svg" && it != "map")
+            && std::fs::read_to_string(path).is_ok_and(|text| !text.contains('\0'))
+    };
+    let mut applications = Vec::new();
+    for (registry, folder) in entries(folder)?.into_iter().filter(|(_, path)| path.is_dir()) {
+        for (name, package) in entries(&folder)? {
+            let [texts, _] = samples(&package, is_text)?;
+            applications.push((format!("{registry}/{name}"), texts));
+        }
+    }
+    applications.sort();
+    Ok(applications)
+}
+
+/// Returns two fixed samples of a package's sources. The rules were written with the first in view. The second,
 /// which only a large package has, is held out: take another before you tune on it.
 pub(super) fn parts(package: &Path) -> Result<[Vec<String>; 2]> {
+    samples(package, |path| {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        name.rsplit_once('.').is_some_and(|(_, extension)| EXTENSIONS.contains(&extension))
+    })
+}
+
+fn samples(package: &Path, is_wanted: impl Fn(&Path) -> bool) -> Result<[Vec<String>; 2]> {
     let (mut folders, mut files) = (vec![package.to_owned()], Vec::new());
     while let Some(folder) = folders.pop() {
         for (name, path) in entries(&folder)? {
             let metadata = path.symlink_metadata()?;
-            let is_source =
-                name.rsplit_once('.').is_some_and(|(_, extension)| EXTENSIONS.contains(&extension));
             if metadata.is_dir() && name != "node_modules" {
                 folders.push(path);
-            } else if metadata.is_file() && is_source && metadata.len() <= FILE_BYTES_MAX {
+            } else if metadata.is_file() && metadata.len() <= FILE_BYTES_MAX && is_wanted(&path) {
                 files.push((stable_hash(&path.strip_prefix(package)?.to_string_lossy()), path));
             }
         }

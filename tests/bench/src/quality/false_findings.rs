@@ -1,9 +1,9 @@
-//! Counts the false findings of `pii` and `secrets` in source code and logs.
+//! Counts the false findings of `pii` and `secrets` in source code, applications and logs.
 //!
 //! A finding is false if the text does not mean it as a value of that kind. An author's address and an
 //! example key are true. In sources, a finding counts as false unless `true_findings.txt` lists it.
 
-use super::dependency_sources::{packages, parts, stable_hash};
+use super::dependency_sources::{applications, packages, parts, stable_hash};
 use super::findings::Finder;
 use super::generated_logs::logs;
 use anyhow::{Context, Result, ensure};
@@ -12,6 +12,8 @@ use std::path::{Path, PathBuf};
 
 const TRUE_FINDINGS: &str = include_str!("true_findings.txt");
 const BYTES_PER_FALSE_FINDING_MIN: usize = 10_000_000;
+/// The measured number, which must not grow. The goal of three per 10 MB would be 20.
+const APPLICATION_FALSE_FINDINGS_MAX: usize = 30;
 /// Most of these are malformed addresses in the tests of URL parsers. Their number must not grow.
 const TUNED_FALSE_FINDINGS_MAX: usize = 60;
 /// Detectors that find nothing must not pass.
@@ -44,6 +46,11 @@ pub(super) fn measure() -> Result<()> {
         let name = format!("held-out/{name}");
         held_out.add(&mut finder, &name, &second, &true_findings(&name)?);
     }
+    let mut unseen = Tally::default();
+    for (name, texts) in applications(&repository.join(".applications"))? {
+        let name = format!("application/{name}");
+        unseen.add(&mut finder, &name, &texts, &true_findings(&name)?);
+    }
     for log in logs(LOG_SEED, LOG_BYTES) {
         let log = log?;
         generated.add(
@@ -54,6 +61,7 @@ pub(super) fn measure() -> Result<()> {
         );
     }
     let parts = [
+        ("applications, held out", APPLICATION_FALSE_FINDINGS_MAX, unseen),
         ("sources, held out", held_out.n_bytes / BYTES_PER_FALSE_FINDING_MIN, held_out),
         ("sources, tuned on", TUNED_FALSE_FINDINGS_MAX, tuned),
         ("generated logs", generated.n_bytes / BYTES_PER_FALSE_FINDING_MIN, generated),
