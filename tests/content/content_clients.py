@@ -126,7 +126,7 @@ class Model(ScriptedProvider):
 
     def __init__(self, reply=lambda text: text):
         super().__init__(self.respond)
-        self.reply = reply
+        self.reply, self.prompt_tokens = reply, 10
 
     def sent(self):
         return self.received[-1].json()
@@ -135,7 +135,7 @@ class Model(ScriptedProvider):
         request = received.json()
         reply = self.reply(last_text(request))
         head = {"id": unique("chatcmpl"), "created": 1, "model": request["model"]}
-        usage = {"prompt_tokens": 10, "completion_tokens": 5, "total_tokens": 15}
+        usage = {"prompt_tokens": self.prompt_tokens, "completion_tokens": 5, "total_tokens": self.prompt_tokens + 5}
         if isinstance(reply, dict):
             text, finish = json.dumps(reply), "tool_calls"
             call = {"index": 0, "id": "call_1", "type": "function", "function": {"name": "send", "arguments": ""}}

@@ -40,7 +40,9 @@ class Route:
         self.admin.made_known(self.admin.call("PUT", f"/routes/{self.name}", spec))
 
     def sample(self, limit="1", **fields):
-        self.budget = self.admin.call("POST", "/budgets", {"subject": f"learning:{self.name}", "unit": "usd", "limit": limit})
+        self.budget = self.admin.call(
+            "POST", "/budgets", {"subject": f"learning:{self.name}", "unit": "usd", "limit": limit}
+        )
         self.set(learning={"judge_route": self.names["judge"], "sample_rate": 1}, **fields)
 
     def examples(self, easy=EASY, count=400):
@@ -49,7 +51,9 @@ class Route:
         return "\n".join(map(json.dumps, lines))
 
     def train(self, **options):
-        return self.admin.made_known(self.admin.call("POST", f"{self.path}/train", {"examples": self.examples(**options)}))
+        return self.admin.made_known(
+            self.admin.call("POST", f"{self.path}/train", {"examples": self.examples(**options)})
+        )
 
     def change_model(self, role, *flags):
         self.admin.made_known(done(self.cluster, "model", "set", self.names[role], *flags))
@@ -124,7 +128,9 @@ def test_a_file_trains_every_node_and_a_rollback_undoes_it(route, tmp_path):
 def test_a_target_that_fails_or_is_not_allowed_gives_way_to_the_best(route):
     route.train()
     image = [{"type": "text", "text": EASY}, {"type": "image_url", "image_url": {"url": "https://a.example/a.png"}}]
-    assert route.outcome(messages=[{"role": "user", "content": image}, {"role": "user", "content": EASY}])[1] == "not_text"
+    assert (
+        route.outcome(messages=[{"role": "user", "content": image}, {"role": "user", "content": EASY}])[1] == "not_text"
+    )
     route.change_model("cheap", "--region", "us")
     assert route.outcome(provider={"region": "eu"}) == ("strong", "fallback")
     assert route.outcome() == ("cheap", "predicted")
@@ -144,7 +150,11 @@ def test_a_changed_model_retreats_and_a_reused_name_starts_afresh(route):
 
 
 def test_shadow_mode_keeps_the_strategy_and_reports_the_saving(route):
-    route.set(strategy="ordered", targets=[{"model": route.names[it]} for it in ("strong", "cheap")], learning={"shadow": True})
+    route.set(
+        strategy="ordered",
+        targets=[{"model": route.names[it]} for it in ("strong", "cheap")],
+        learning={"shadow": True},
+    )
     route.train()
     record = record_of(route.admin, route.chat().headers)
     assert [record["model"], record["routing_choice"]] == [route.names["strong"], route.names["cheap"]]
@@ -166,14 +176,35 @@ def test_a_conversation_moves_only_for_quality_or_when_that_pays(route):
     assert [second_turn(it, "Yes, go ahead.", "Shall I?")[0] for it in (EASY, HARD)] == ["cheap", "strong"]
 
 
+def test_a_turn_with_other_instructions_or_another_history_is_not_expected_in_the_cache(route):
+    def has_measured_hits(second_system, first_question):
+        """The provider reports no cached tokens."""
+        session, n_requests = {"x-quorate-session": unique("session")}, route.report()["totals"]["requests"]
+        system = unique("document") + " text" * 2_000
+        later = [("system", system + second_system), ("user", first_question), ("assistant", "Done."), ("user", HARD)]
+        for turns in ([("system", system), ("user", HARD)], later):
+            body = {"model": route.name, "messages": [{"role": role, "content": text} for role, text in turns]}
+            content(post(route.cluster.nodes[0], route.key, "/v1/chat/completions", body, session))
+        return any(it["cache_hit_rate"] is not None for it in route.report(requests=n_requests + 2)["targets"])
+
+    route.strong.prompt_tokens = 2_500
+    assert [has_measured_hits(*it) for it in (("more", HARD), ("", EASY), ("", HARD))] == [False, False, True]
+
+
 def test_the_task_is_found_in_the_system_prompt_of_every_api_and_other_traffic_is_unfamiliar(route):
     lines = [json.loads(it) for it in route.examples().splitlines()]
-    examples = "\n".join(json.dumps(it | {"system": it["prompt"], "prompt": f"It is about item {n}."}) for n, it in enumerate(lines))
+    examples = "\n".join(
+        json.dumps(it | {"system": it["prompt"], "prompt": f"It is about item {n}."}) for n, it in enumerate(lines)
+    )
     route.admin.made_known(route.admin.call("POST", f"{route.path}/train", {"examples": examples}))
     node, question = route.cluster.nodes[0], {"role": "user", "content": "It is about item 999."}
     bodies = {
         "/v1/chat/completions": lambda task: {"messages": [{"role": "developer", "content": task}, question]},
-        "/v1/messages": lambda task: {"system": [{"type": "text", "text": task}], "messages": [question], "max_tokens": 9},
+        "/v1/messages": lambda task: {
+            "system": [{"type": "text", "text": task}],
+            "messages": [question],
+            "max_tokens": 9,
+        },
         "/v1/responses": lambda task: {"instructions": task, "input": question["content"], "store": False},
     }
 
@@ -187,7 +218,8 @@ def test_the_task_is_found_in_the_system_prompt_of_every_api_and_other_traffic_i
     assert [models(path) for path in bodies] == [[route.names["cheap"], route.names["strong"]]] * 3
     for number in range(10):
         assert route.outcome(f"Wie viele Äpfel hat Bauer Nummer {number}?") == ("strong", "unfamiliar")
-    report = route.report(unfamiliar_requests=10)
+    report = route.report(requests=28)
+    assert report["totals"]["unfamiliar_requests"] >= 10
     assert "cannot learn them" in report["warnings"][1] and "confidence" not in report["summary"]
 
 
@@ -197,10 +229,14 @@ def test_a_control_group_stays_on_the_best_target_and_bounds_the_saving(route):
     while route.report(requests=len(chosen))["totals"]["saved_low_usd"] is None and len(chosen) < 2_000:
         chosen += [content(route.chat(node=number % 3)) for number in range(150)]
     totals = route.report()["totals"]
-    assert [totals["routed_conversations"], totals["control_conversations"]] == [chosen.count(it) for it in ("cheap", "strong")]
+    assert [totals["routed_conversations"], totals["control_conversations"]] == [
+        chosen.count(it) for it in ("cheap", "strong")
+    ]
     low, saved, high = micro_usd(route.report(), "saved_low", "saved", "saved_high")
     assert low <= saved == 180 * chosen.count("cheap") <= high and len(chosen) > 150
-    assert f"with {chosen.count('strong')} at {route.names['strong']}" in done(route.cluster, "route", "report", route.name).stdout
+    assert f"with {chosen.count('strong')} at {route.names['strong']}" in done(
+        route.cluster, "route", "report", route.name
+    )
 
 
 def test_a_tool_loop_stays_on_its_target_on_every_node_although_the_router_changes(route):
@@ -211,7 +247,9 @@ def test_a_tool_loop_stays_on_its_target_on_every_node_although_the_router_chang
     route.train(easy=HARD)
     result = {"role": "tool", "tool_call_id": "call_1", "content": "done"}
     messages = [{"role": "user", "content": EASY}, {"role": "assistant", "tool_calls": [CALL]}, result]
-    assert {route.outcome(node=node, messages=messages, tools=TOOLS) for node in (2, 1, 0)} == {("cheap", "conversation")}
+    assert {route.outcome(node=node, messages=messages, tools=TOOLS) for node in (2, 1, 0)} == {
+        ("cheap", "conversation")
+    }
     assert content(route.chat(key=route.admin.key(), messages=messages, tools=TOOLS)) == "strong"
 
 
@@ -223,7 +261,10 @@ def test_consistent_spreads_conversations_and_keeps_each_on_one_target(route):
         turns = [("system", "the same " * 500), ("user", f"question {number}"), *later]
         return content(route.chat(node=turn, messages=[{"role": role, "content": text} for role, text in turns]))
 
-    assert {tuple(target(number, turn) for turn in range(3)) for number in range(24)} == {("cheap",) * 3, ("strong",) * 3}
+    assert {tuple(target(number, turn) for turn in range(3)) for number in range(24)} == {
+        ("cheap",) * 3,
+        ("strong",) * 3,
+    }
 
 
 # Gemini's SDK refuses spaces and brackets in a name.
@@ -274,7 +315,10 @@ def test_requests_that_must_not_be_copied_are_not_sampled(route):
     route.chat()
     report = route.report(requests=12, samples=1, failed_samples=0)
     assert [len(it.received) for it in (route.cheap, route.judge)] == [1, 1]
-    assert report["checked_share"] == pytest.approx(1 / 11) and "91% of recent requests is not checked" in report["warnings"][0]
+    assert (
+        report["checked_share"] == pytest.approx(1 / 11)
+        and "91% of recent requests is not checked" in report["warnings"][0]
+    )
 
 
 def test_a_failed_judge_and_a_spent_budget_teach_nothing(route):
@@ -286,7 +330,8 @@ def test_a_failed_judge_and_a_spent_budget_teach_nothing(route):
     route.sample(limit="0.000001")
     assert content(route.chat()) == "strong"
     report = route.report(failed_samples=2)
-    assert report["examples"] == 0 and "budget" in report["totals"]["last_failure"] and len(route.cheap.received) == 1
+    assert report["examples"] == 0 and len(route.cheap.received) == 1
+    assert report["checked_share"] == 0 and "a budget has no room for a sample" in report["warnings"][0]
 
 
 def test_feedback_through_any_node_counts_once_three_clients_give_it(route):
@@ -297,7 +342,9 @@ def test_feedback_through_any_node_counts_once_three_clients_give_it(route):
     def rate(key, count, sender=None):
         for number in range(count):
             body = {"request_id": route.chat(key=key).headers["x-request-id"], "score": number % 2}
-            assert [post(node, sender or key, "/v1/feedback", body).status_code for node in route.cluster.nodes[1:]] == [202] * 2
+            assert [
+                post(node, sender or key, "/v1/feedback", body).status_code for node in route.cluster.nodes[1:]
+            ] == [202] * 2
 
     route.train()
     rate(route.key, 2, sender=route.admin.key())
@@ -317,7 +364,9 @@ def test_a_budget_ahead_of_its_calendar_lowers_only_its_own_floor(route):
     subject = f"key:{key['id']}"
     assert route.outcome(HARD, key=key, seed=1) == ("strong", "predicted")
     # This is ahead on any day, because pacing keeps a reserve.
-    route.admin.made_known(route.admin.call("POST", "/apply", {"budgets": [{"subject": subject, **budget}], "spent": {subject: "99"}}))
+    route.admin.made_known(
+        route.admin.call("POST", "/apply", {"budgets": [{"subject": subject, **budget}], "spent": {subject: "99"}})
+    )
     assert route.outcome(HARD, key=key) == ("cheap", "pacing")
     assert route.outcome(HARD, key=route.admin.key(owner=owner)) == ("strong", "predicted")
     assert micro_usd(route.report(requests=3, paced_requests=1), "paced_saved") == [180]

@@ -9,7 +9,7 @@ pub use crate::command::erasure_order::ErasureOrder;
 pub use crate::command::extra_changes::ExtraChanges;
 pub use crate::learning::coverage::{Coverage, TrafficKind, Vocabulary};
 pub use crate::learning::details::{DetailChange, DetailEdit, LearningDetailTable, LearningDetails};
-pub use crate::learning::observations::{Measure, Observations, Sum, Tally};
+pub use crate::learning::observations::{Measure, Observations, Sum, Sums};
 pub use crate::options::SmtpOauth;
 pub use crate::options::provider_proxy::{ProviderProxy, ProviderProxyError};
 pub use crate::options::{

@@ -5,7 +5,7 @@ pub use crate::learned::conversation::{ControlDraw, Group, Progress, Step, StepC
 pub use crate::learned::cost::{CostModel, output_tokens};
 pub use crate::learned::examples_file::parse_tasks;
 pub use crate::learned::observe::{Served, observe_request, observe_sample};
-pub use crate::learned::sampling::boosted_rate;
+pub use crate::learned::sampling::sampling_factors;
 pub use crate::learned::saving::{Comparison, Interval};
 pub use crate::learned::task::{Task, UserText};
 pub use crate::learned::templates::Templates;

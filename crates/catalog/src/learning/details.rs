@@ -2,15 +2,12 @@
 
 use super::coverage::Coverage;
 use super::evidence::Example;
-use super::observations::{Measure, Observations};
+use super::observations::Observations;
 use super::route_state::RouteLearning;
 use quorate_domain::{Name, Revision};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-
-/// The recent observations lose half of their weight after about this many conversations.
-const HALF_LIFE: i64 = 5_000;
 
 /// The details of each route that has any, by the route's name.
 pub type LearningDetailTable = BTreeMap<Name, Arc<LearningDetails>>;
@@ -25,7 +22,8 @@ pub struct LearningDetails {
     pub total: Observations,
     /// The coverage of each version. One that was fitted below level 5 has none.
     pub coverage: BTreeMap<u32, Arc<Coverage>>,
-    /// The id of the latest upload and its examples so far. They have no effect until a router is published.
+    /// The id of the latest upload and its examples so far. They have no effect until a router is published,
+    /// and those of an interrupted upload stay until the next one.
     staged: Option<(u64, Vec<Arc<Example>>)>,
 }
 
@@ -110,9 +108,7 @@ impl LearningDetails {
 
     fn observe(&mut self, mut observed: Observations, is_current: bool) {
         if is_current {
-            if self.recent.route.get(Measure::Openings).total >= 2 * HALF_LIFE {
-                self.recent.halve();
-            }
+            self.recent.fade();
             self.recent.merge(&observed);
         }
         observed.targets.clear();

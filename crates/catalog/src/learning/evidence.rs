@@ -86,6 +86,10 @@ pub struct LearningTotals {
 }
 
 impl LearningTotals {
+    /// Begins the [`Self::last_failure`] of a sample that could not be paid for. It is unstable.
+    #[doc(hidden)]
+    pub const NO_BUDGET: &str = "a budget has no room for a sample";
+
     /// Returns whether samples keep failing, so that quality is no longer checked.
     #[must_use]
     pub const fn is_failing(&self) -> bool {

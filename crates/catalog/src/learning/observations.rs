@@ -3,6 +3,13 @@
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
+/// The comparison of bills loses half of its weight after this many conversations. It needs many.
+const COMPARED_CONVERSATIONS: i64 = 5_000;
+/// The other sums are halved at these counts, so that they follow a change soon.
+const RESPONSES_MAX: i64 = 800;
+const SAMPLES_MAX: i64 = 100;
+const SHARE_COUNT_MAX: i64 = 200;
+
 /// A quantity that is summed. Each comment names the [`Sum::total`], and then the [`Sum::count`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -33,7 +40,7 @@ pub enum Measure {
     NoSaving,
     /// The requests that could not be sampled, over those that were drawn for a sample.
     Unsampled,
-    /// The responses without usage, over all responses.
+    /// A target's responses without usage, over all its responses.
     WithoutUsage,
     /// The estimated saving in billionths of a dollar, over the requests that pacing moved.
     Paced,
@@ -56,9 +63,9 @@ pub struct Sum {
 
 /// The sums of one target or group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Tally(BTreeMap<Measure, Sum>);
+pub struct Sums(BTreeMap<Measure, Sum>);
 
-impl Tally {
+impl Sums {
     /// Returns a sum, which is zero if nothing was added to it.
     #[must_use]
     pub fn get(&self, measure: Measure) -> Sum {
@@ -71,6 +78,12 @@ impl Tally {
         *sum = Sum { total: sum.total.saturating_add(total), count: sum.count.saturating_add(count) };
     }
 
+    fn halve(&mut self, is_meant: impl Fn(Measure, Sum) -> bool) {
+        for (_, sum) in self.0.iter_mut().filter(|(measure, sum)| is_meant(**measure, **sum)) {
+            *sum = Sum { total: sum.total / 2, count: sum.count / 2 };
+        }
+    }
+
     fn merge(&mut self, more: &Self) {
         more.0.iter().for_each(|(measure, sum)| self.add(*measure, sum.total, sum.count));
     }
@@ -80,33 +93,46 @@ impl Tally {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Observations {
-    /// Those of the whole route.
-    pub route: Tally,
+    /// Those of the whole route, and of the first conversations that it has moved, which are not compared.
+    pub route: Sums,
     /// Those of each target, by its index.
-    pub targets: BTreeMap<usize, Tally>,
+    pub targets: BTreeMap<usize, Sums>,
     /// Those of the conversations that the router has moved.
-    pub routed: Tally,
+    pub routed: Sums,
     /// Those of the conversations that it would have moved, in groups whose differences give the interval.
-    pub control: BTreeMap<u8, Tally>,
+    pub control: BTreeMap<u8, Sums>,
 }
 
 impl Observations {
     /// Returns a target's sums for writing.
-    pub fn target(&mut self, index: usize) -> &mut Tally {
+    pub fn target(&mut self, index: usize) -> &mut Sums {
         self.targets.entry(index).or_default()
     }
 
     pub(super) fn merge(&mut self, more: &Self) {
         self.route.merge(&more.route);
         self.routed.merge(&more.routed);
-        more.targets.iter().for_each(|(index, tally)| self.target(*index).merge(tally));
-        more.control.iter().for_each(|(group, tally)| self.control.entry(*group).or_default().merge(tally));
+        more.targets.iter().for_each(|(index, sums)| self.target(*index).merge(sums));
+        more.control.iter().for_each(|(group, sums)| self.control.entry(*group).or_default().merge(sums));
     }
 
-    pub(super) fn halve(&mut self) {
-        let groups = self.targets.values_mut().chain(self.control.values_mut());
-        for tally in groups.chain([&mut self.route, &mut self.routed]) {
-            tally.0.values_mut().for_each(|sum| *sum = Sum { total: sum.total / 2, count: sum.count / 2 });
+    /// Halves the sums that have grown large. Those of a target that is no longer used fade with the others, until
+    /// the route tries it again.
+    pub(super) fn fade(&mut self) {
+        use Measure::{NoSaving, Openings, SampledOutput, SampledPrompt, Unfamiliar, Unsampled};
+        if self.route.get(Openings).total >= COMPARED_CONVERSATIONS {
+            self.route.0.remove(&Openings);
+            self.route.halve(|measure, _| !matches!(measure, NoSaving | Unfamiliar | Unsampled));
+            self.control.values_mut().chain([&mut self.routed]).for_each(|sums| sums.halve(|_, _| true));
+        }
+        self.route
+            .halve(|it, sum| matches!(it, NoSaving | Unfamiliar | Unsampled) && sum.count > SHARE_COUNT_MAX);
+        let responses = self.targets.values().map(|sums| sums.get(Measure::WithoutUsage).count);
+        let is_full = responses.fold(0, i64::saturating_add) > RESPONSES_MAX;
+        for sums in self.targets.values_mut() {
+            sums.halve(|it, sum| {
+                if matches!(it, SampledOutput | SampledPrompt) { sum.count > SAMPLES_MAX } else { is_full }
+            });
         }
     }
 }

@@ -115,26 +115,38 @@ impl<'a> Conversation<'a> {
     pub fn preamble(&self) -> [&'a [u8]; 3] {
         let turns = self.turns.raw().as_bytes();
         let end = self.latest_text().map_or(0, |text| Node::of_text(text).span(turns).start);
-        [self.tools.raw().as_bytes(), self.system.raw().as_bytes(), &turns[..end]]
+        let system = self.system.raw().as_bytes();
+        let first = self.system.items().filter_map(text_of).find(|text| !text.starts_with(BILLING_LINE));
+        let start = first.map_or(0, |text| Node::of_text(text).span(system).start);
+        [self.tools.raw().as_bytes(), &system[start..], &turns[..end]]
+    }
+
+    /// Returns the tools, the system prompt and the last text of the first message, still encoded. It is unstable.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn instructions(&self) -> [&'a [u8]; 3] {
+        let first = self.turns.items().next().map(Turn::of).and_then(|turn| match turn {
+            Turn::System(content) | Turn::User(content) => last_text(content),
+            Turn::Reply | Turn::ToolResult => None,
+        });
+        [self.tools.raw(), last_text(self.system).unwrap_or_default(), first.unwrap_or_default()]
+            .map(str::as_bytes)
+    }
+
+    /// Returns the last text of the latest question and that of the one before it, still encoded. It is unstable.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn last_questions(&self) -> [Option<&'a str>; 2] {
+        let mut texts =
+            self.user_contents().filter_map(|(content, n_later)| Some((last_text(content)?, n_later)));
+        [0, 1].map(|number| texts.find(|(_, n_later)| *n_later == number).map(|(text, _)| text))
     }
 
     /// Returns the user's texts, the latest first. Each has its length, and the number of questions after its own.
     /// A long one lacks its middle. It is unstable.
     #[doc(hidden)]
     pub fn user_texts(&self) -> impl Iterator<Item = (Cow<'a, str>, usize, usize)> + use<'a> {
-        let (mut n_later, mut has_text) = (0, false);
-        let questions = self.latest_first().filter_map(move |turn| match turn {
-            Turn::User(content) => {
-                has_text |= last_text(content).is_some();
-                Some((content, n_later))
-            }
-            Turn::Reply | Turn::ToolResult => {
-                n_later += usize::from(std::mem::take(&mut has_text));
-                None
-            }
-            Turn::System(_) => None,
-        });
-        questions.flat_map(|(content, n_later)| {
+        self.user_contents().flat_map(|(content, n_later)| {
             let texts = content.items_reversed().filter_map(text_of).map(|raw| ends(raw, TEMPLATE_END_BYTES));
             texts.map(move |(text, length)| (text, length, n_later))
         })
@@ -151,6 +163,22 @@ impl<'a> Conversation<'a> {
             texts.filter(|it| !it.starts_with(BILLING_LINE)).take(OPENING_TURNS_MAX).collect();
         let n_long = texts.iter().filter(|raw| raw.len() > OPENING_BYTES).count();
         texts.into_iter().map(|raw| ends(raw, TEMPLATE_END_BYTES / n_long.max(1))).collect()
+    }
+
+    /// Returns the user's messages, the latest first, each with the number of questions after its own.
+    fn user_contents(&self) -> impl Iterator<Item = (Node<'a>, usize)> + use<'a> {
+        let (mut n_later, mut has_text) = (0, false);
+        self.latest_first().filter_map(move |turn| match turn {
+            Turn::User(content) => {
+                has_text |= last_text(content).is_some();
+                Some((content, n_later))
+            }
+            Turn::Reply | Turn::ToolResult => {
+                n_later += usize::from(std::mem::take(&mut has_text));
+                None
+            }
+            Turn::System(_) => None,
+        })
     }
 
     fn latest_text(&self) -> Option<&'a str> {

@@ -5,6 +5,8 @@ use super::upkeep::describe;
 use crate::responses::CurvePoint;
 use quorate_catalog::Fraction;
 use quorate_catalog::internal::{Measure, Sum};
+use quorate_catalog::learning::LearningTotals;
+use quorate_domain::Name;
 use quorate_routing::internal::Comparison;
 use quorate_routing::learned::CONFIDENCE;
 
@@ -45,6 +47,9 @@ impl Summary<'_> {
                 "New conversations {go} to {best}, because routed ones have cost more than the control group. The \
                  route tries again later, or when it is trained or a price changes."
             );
+        }
+        if self.share(Measure::Unfamiliar) >= Some(NEARLY_ALL) {
+            return format!("Requests {go} to {best}, because they are unlike the examples.");
         }
         if self.share(Measure::NoSaving) >= Some(NEARLY_ALL) {
             return format!(
@@ -92,8 +97,8 @@ impl Summary<'_> {
         let no_saving = percent(Measure::NoSaving).filter(|_| self.share(Measure::NoSaving) < Some(NEARLY_ALL)).map(|share| {
             format!("{share} of the recent questions that a cheaper target could take would not have cost less there. {}", self.cost_cause())
         });
-        let without_usage = percent(Measure::WithoutUsage).map(|share| {
-            format!("{share} of recent responses had no usage, so their cost and saving are not measured.")
+        let without_usage = self.target_without_usage().map(|name| {
+            format!("Most responses of {name} have no usage, so their cost and the saving are not measured.")
         });
         let pinned = self
             .snapshot
@@ -119,18 +124,36 @@ impl Summary<'_> {
                 Some("learning.sample_rate is 0".to_owned())
             }
             Some(_) if !self.has_budget => Some(format!("there is no budget for learning:{name}")),
-            Some(_) => self.snapshot.lasting_failure().cloned(),
+            Some(_) => {
+                let totals = &self.snapshot.state.totals;
+                let is_unpaid =
+                    |it: &&String| totals.failures_in_a_row > 0 && it.starts_with(LearningTotals::NO_BUDGET);
+                self.snapshot.lasting_failure().or(totals.last_failure.as_ref().filter(is_unpaid)).cloned()
+            }
         }
     }
 
+    fn target_without_usage(&self) -> Option<&Name> {
+        let targets = &self.snapshot.state.targets;
+        self.snapshot
+            .with_costs(|costs| (0..targets.len()).find(|it| costs.lacks_usage(*it)))
+            .map(|it| &targets[it].name)
+    }
+
     fn cost_cause(&self) -> String {
+        if let Some(name) = self.target_without_usage().filter(|it| it.as_str() != self.best) {
+            return format!("{name} reports no usage, so it is assumed to write long responses.");
+        }
         let targets = &self.snapshot.state.targets;
         let ratios = self
             .snapshot
             .with_costs(|costs| Vec::from_iter((0..targets.len()).map(|it| costs.output_ratio(it))));
         match targets.iter().zip(ratios).find(|(_, ratio)| *ratio >= 1.5) {
             Some((target, ratio)) => format!("{} writes {ratio:.1} times as many tokens.", target.name),
-            None => "A lost prompt cache or further tool steps would outweigh the lower price.".to_owned(),
+            None => {
+                "A lost prompt cache, further tool steps or longer responses would outweigh the lower price."
+                    .to_owned()
+            }
         }
     }
 

@@ -48,6 +48,8 @@ pub(crate) struct Hints {
     #[serde(default)]
     conversations: Vec<(u64, Progress)>,
     request_scores: Vec<(u64, Fixed)>,
+    /// Stays empty. Release 0.3.0 ignores a message without it, and so its scores.
+    conversation_targets: Vec<(u64, usize)>,
 }
 
 impl RecentRequests {

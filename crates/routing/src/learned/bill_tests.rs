@@ -6,7 +6,7 @@ use super::cost::{CostModel, price};
 use super::observe::{Served, observe_request};
 use super::saving::Comparison;
 use crate::SeededRng;
-use quorate_catalog::internal::Observations;
+use quorate_catalog::internal::{Measure, Observations};
 use quorate_catalog::{BillableUsage, Prices, TokenClass};
 use quorate_domain::Tokens;
 use serde_json::json;
@@ -190,12 +190,16 @@ fn the_interval_has_the_true_saving_and_a_loss_that_only_it_can_see_stops_the_ro
 }
 
 #[test]
-fn a_response_without_usage_teaches_no_cost() {
-    let mut route = Route::new(0, 10, true);
-    route.reports_usage = false;
-    let [routed, alone] = route.bills(1_000, (3, 8_000, 2));
-    let Observations { targets, routed: of_routed, control, .. } = &route.observed;
-    assert!(routed < alone && targets.is_empty() && control.is_empty() && *of_routed == Default::default());
+fn a_response_without_usage_teaches_no_cost_and_is_assumed_to_be_long() {
+    for (percent, ratio_max) in [(10, 0.8), (50, 1.01)] {
+        let mut route = Route::new(0, percent, true);
+        (route.reports_usage, route.outputs[0]) = (false, 2_000);
+        let [routed, alone] = route.bills(1_000, (3, 500, 0));
+        assert!(routed < ratio_max * alone, "{}", routed / alone);
+        let Observations { targets, routed, control, .. } = &route.observed;
+        assert!(control.is_empty() && *routed == Default::default());
+        assert!(targets.values().all(|it| it.get(Measure::ServedOutput).count == 0));
+    }
 }
 
 #[test]

@@ -64,9 +64,10 @@ pub fn judge_task<'a>(
         };
         Some((&curve[..], router.predictors.iter().map(|it| predicted_loss(it, prompt)).collect()))
     };
-    // An unfamiliar text beside the task is an approval or a remark, about which a prediction would say nothing.
-    let predictions = [predict(&task.prompt)?].into_iter().chain(task.others.iter().filter_map(predict));
-    Some(Verdict { router, predictions: predictions.collect() })
+    let mut predictions: Vec<_> =
+        [&task.prompt].into_iter().chain(&task.earlier).map(predict).collect::<Option<_>>()?;
+    predictions.extend(task.remarks.iter().filter_map(predict));
+    Some(Verdict { router, predictions })
 }
 
 impl Verdict<'_> {

@@ -11,13 +11,13 @@ use super::choose::TargetSet;
 use super::cost::{CACHED_TOKENS_MIN, CostModel, Prompt};
 use super::saving::{CONTROL_GROUPS, Comparison};
 use crate::SeededRng;
-use quorate_catalog::internal::Measure;
+use quorate_catalog::internal::{Measure, Sums};
 use serde::{Deserialize, Serialize};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 /// The percentage of the conversations that the router would move, and that stay at the best target instead.
 const CONTROL_PERCENT: u8 = 5;
-/// None of a route's first conversations is held back, so that a trial shows what the router does.
+/// None of a route's first conversations is held back, so that a new user sees what the router does.
 const TRIAL_CONVERSATIONS: i64 = 50;
 /// After this many uses, a preamble is taken to be in the cache of every target.
 const BUSY_USES: u8 = 32;
@@ -25,6 +25,8 @@ const BUSY_USES: u8 = 32;
 /// A conversation's side in the comparison of bills. It joins one at the first turn that the router would move.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Group {
+    /// It follows the router, but is not compared, because it could not have been held back.
+    Trial,
     /// It follows the router.
     Routed,
     /// It stays at the best target, and is counted in this group.
@@ -38,8 +40,11 @@ pub struct ControlDraw(AtomicU64);
 impl ControlDraw {
     /// Returns the group of a conversation that the router is about to move.
     pub fn group(&self, costs: &CostModel<'_>, mut rng: SeededRng) -> Group {
-        let n_routed = costs.observed.routed.get(Measure::Predicted).count;
-        if n_routed < TRIAL_CONVERSATIONS || !rng.sample_percent(CONTROL_PERCENT) {
+        let count = |sums: &Sums| sums.get(Measure::Predicted).count;
+        if count(&costs.observed.route) + count(&costs.observed.routed) < TRIAL_CONVERSATIONS {
+            return Group::Trial;
+        }
+        if !rng.sample_percent(CONTROL_PERCENT) {
             return Group::Routed;
         }
         Group::Control((self.0.fetch_add(1, Relaxed) % u64::from(CONTROL_GROUPS)) as u8)
@@ -59,6 +64,8 @@ pub struct Progress {
     pub group: Option<Group>,
     /// Whether pacing chose the target.
     pub is_paced: bool,
+    /// The hashes of its instructions and of its question, by which the next turn shows that it repeats them.
+    pub marks: [u32; 2],
     /// The prompt tokens since the conversation last needed the best target.
     easy_tokens: u64,
     /// The length of the beginning that every target has in its cache.

@@ -17,6 +17,10 @@ const PRIOR: f64 = 5.0;
 const PRIOR_RETURNS: f64 = 20.0;
 /// From this many samples on, they alone compare the lengths of responses.
 const SAMPLES_MIN: i64 = 20;
+/// Served responses overrule the samples if they are longer by this factor.
+const LARGE_CHANGE: f64 = 1.5;
+/// A target that reports no usage is assumed to write this many times as much as the best one.
+const UNKNOWN_OUTPUT_RATIO: f64 = 4.0;
 
 /// The targets' prices, and the observations of a route.
 #[derive(Clone, Copy)]
@@ -41,11 +45,21 @@ impl CostModel<'_> {
     /// Returns how many times as many output tokens as the best target another one writes.
     ///
     /// A sample asks both the same. Served responses do not, and so only count against the other target, which
-    /// gets the easier questions.
+    /// gets the easier questions. They show a large change sooner, though.
     #[must_use]
     pub fn output_ratio(&self, target: usize) -> f64 {
-        let served = || self.at_least_best(target, Measure::ServedOutput, OUTPUT) / self.best_output();
-        self.sampled_ratio(target, Measure::SampledOutput).unwrap_or_else(served)
+        if target != self.best && self.lacks_usage(target) {
+            return UNKNOWN_OUTPUT_RATIO;
+        }
+        let served = self.at_least_best(target, Measure::ServedOutput, OUTPUT) / self.best_output();
+        let sampled = self.sampled_ratio(target, Measure::SampledOutput);
+        sampled.filter(|sampled| served < LARGE_CHANGE * sampled.max(1.0)).unwrap_or(served)
+    }
+
+    /// Returns whether most of a target's responses have no usage.
+    #[must_use]
+    pub fn lacks_usage(&self, target: usize) -> bool {
+        mean(self.sum(target, Measure::WithoutUsage), 0.0, PRIOR) > 0.5
     }
 
     /// Returns the mean length of the best target's responses.
@@ -119,7 +133,7 @@ impl CostModel<'_> {
     }
 
     fn sum(&self, target: usize, measure: Measure) -> Sum {
-        self.observed.targets.get(&target).map(|tally| tally.get(measure)).unwrap_or_default()
+        self.observed.targets.get(&target).map(|sums| sums.get(measure)).unwrap_or_default()
     }
 
     /// Returns the best target's mean, or `assumed` if it has none.

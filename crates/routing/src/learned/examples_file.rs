@@ -35,8 +35,12 @@ pub fn parse_tasks(text: &str, targets: &[&str]) -> Result<Vec<Arc<Example>>, St
     let (lines, templates) = (parse_lines(text, targets)?, Templates::default());
     let read = |line: &Line, number: Option<u64>| {
         let question = [(ends(&line.prompt), line.prompt.len(), 0)].into_iter();
-        let task =
-            Task::read((&templates, 0), (number, true), &[(ends(&line.system), line.system.len())], question);
+        let task = Task::read(
+            (&templates, 0),
+            (number, true),
+            vec![(ends(&line.system), line.system.len())],
+            question,
+        );
         task.expect("the line has a prompt")
     };
     // The first pass finds the templates.

@@ -1,7 +1,7 @@
 //! Turns a prompt into features. Stored examples and routers depend on every constant here.
 //!
 //! The hash buckets form three ranges: the words of the question, the sentences that recur in many requests, and
-//! the words of the other text around the question.
+//! the words at the ends of all the text around the question.
 
 use quorate_catalog::learning::{Fixed, PromptFeatures};
 use std::ops::Range;
@@ -14,7 +14,7 @@ pub(super) const LENGTH_FEATURES: usize = 4;
 /// The bytes that are read at each end of a question, so that a book takes no longer than a paragraph.
 const END_BYTES: usize = 384;
 /// The same for the text around it.
-const CONTEXT_END_BYTES: usize = 192;
+const CONTEXT_END_BYTES: usize = 128;
 
 /// Returns the features of a prompt of `length` bytes. `text` may lack the middle of a long one.
 #[must_use]
@@ -69,9 +69,16 @@ impl Buckets {
         self.set(&SENTENCES, (hash >> 32) as u32);
     }
 
-    /// Adds a text that stands around the question.
-    pub(super) fn add_context(&mut self, text: &str) {
-        self.read_ends(&CONTEXT, text, CONTEXT_END_BYTES);
+    /// Adds the text around the question, given its first and its last part.
+    pub(super) fn add_context(&mut self, first: &str, last: &str) {
+        if std::ptr::eq(first, last) {
+            return self.read_ends(&CONTEXT, first, CONTEXT_END_BYTES);
+        }
+        self.read(&CONTEXT, &first.as_bytes()[..first.floor_char_boundary(CONTEXT_END_BYTES)]);
+        self.read(
+            &CONTEXT,
+            &last.as_bytes()[last.ceil_char_boundary(last.len().saturating_sub(CONTEXT_END_BYTES))..],
+        );
     }
 
     /// Adds the question, and returns the features.

@@ -207,7 +207,7 @@ impl<'a> Training<'a> {
             let (held_out, seen): (Vec<_>, Vec<_>) =
                 (0..rows.len()).partition(|at| mix(cases[*at].group as u64) % FOLDS == fold);
             let with_loss = |at: usize| (rows[at], cases[at].scores[self.best] - cases[at].scores[target]);
-            let weights = solve(&seen.into_iter().map(with_loss).collect::<Vec<_>>());
+            let weights = solve(&seen.into_iter().map(with_loss).collect::<Vec<_>>(), &columns);
             for at in held_out {
                 cases[at].held_out_losses.push(rows[at].predict(&weights) + rows[at].predict(&correction));
             }

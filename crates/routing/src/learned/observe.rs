@@ -3,7 +3,7 @@
 use super::choose::TargetSet;
 use super::conversation::{Group, Step, StepCause, prompt_at};
 use super::cost::{CACHED_TOKENS_MIN, CostModel, Prompt, output_tokens, price};
-use quorate_catalog::internal::{Measure, Observations, Tally};
+use quorate_catalog::internal::{Measure, Observations, Sums};
 use quorate_catalog::{BillableUsage, Prices, TokenClass};
 
 /// A response that a client has got.
@@ -33,7 +33,7 @@ impl Step {
         let saving = if served.is_shadow {
             let is_same = served.target == Some(chosen) && (before == chosen || self.before.tokens == 0);
             if is_same { 0.0 } else { paid - self.cost_at(costs, (served, usage), chosen, chosen) }
-        } else if self.progress.group != Some(Group::Routed)
+        } else if !matches!(self.progress.group, Some(Group::Trial | Group::Routed))
             || (served.target, before) == (Some(costs.best), costs.best)
         {
             0.0
@@ -76,7 +76,6 @@ impl Step {
 pub fn observe_request(observed: &mut Observations, step: &Step, served: &Served<'_>, saving: i64) {
     let route = &mut observed.route;
     route.add(Measure::Openings, step.is_new.into(), 1);
-    route.add(Measure::WithoutUsage, served.usage.is_none().into(), 1);
     if step.turn.good_enough != TargetSet::default() && !step.turn.is_tool_step {
         route.add(Measure::NoSaving, (step.cause == StepCause::Cost).into(), 1);
     }
@@ -88,18 +87,23 @@ pub fn observe_request(observed: &mut Observations, step: &Step, served: &Served
     if step.progress.is_paced && !served.is_shadow {
         route.add(Measure::Paced, saving, 1);
     }
+    served
+        .target
+        .into_iter()
+        .for_each(|it| observed.target(it).add(Measure::WithoutUsage, served.usage.is_none().into(), 1));
     let Some(usage) = served.usage else { return };
     if let Some(target) = served.target {
         observe_target(observed.target(target), target, step, (served, usage));
     }
-    let tally = match step.progress.group.filter(|_| !served.is_shadow) {
+    let sums = match step.progress.group.filter(|_| !served.is_shadow) {
+        Some(Group::Trial) => &mut observed.route,
         Some(Group::Routed) => &mut observed.routed,
         Some(Group::Control(group)) => observed.control.entry(group).or_default(),
         None => return,
     };
-    tally.add(Measure::Billed, served.billed, 1);
-    tally.add(Measure::EstimatedSaving, saving, 1);
-    step.predicted.into_iter().for_each(|cost| tally.add(Measure::Predicted, cost as i64, 1));
+    sums.add(Measure::Billed, served.billed, 1);
+    sums.add(Measure::EstimatedSaving, saving, 1);
+    step.predicted.into_iter().for_each(|cost| sums.add(Measure::Predicted, cost as i64, 1));
 }
 
 /// Adds the usage of a sample at each target.
@@ -111,28 +115,28 @@ pub fn observe_sample(observed: &mut Observations, responses: &[(&Prices, Billab
 }
 
 fn observe_target(
-    tally: &mut Tally,
+    sums: &mut Sums,
     target: usize,
     step: &Step,
     (served, usage): (&Served<'_>, &BillableUsage),
 ) {
     let (tokens, read) = (usage.prompt.get() as f64, count(usage, &[TokenClass::CachedInput]));
-    tally.add(Measure::ServedOutput, output_tokens(served.prices, usage) as i64, 1);
+    sums.add(Measure::ServedOutput, output_tokens(served.prices, usage) as i64, 1);
     if step.turn.has_tools {
         let (is_step, is_question) = (i64::from(step.turn.is_tool_step), i64::from(!step.turn.is_tool_step));
         let repeated = tokens * step.seen_share(step.before.target);
-        tally.add(Measure::LoopSteps, is_step, is_question);
-        tally.add(Measure::LoopRepeats, is_step * repeated as i64, is_question);
-        tally.add(Measure::LoopAdditions, is_step * (tokens - repeated) as i64, is_question);
+        sums.add(Measure::LoopSteps, is_step, is_question);
+        sums.add(Measure::LoopRepeats, is_step * repeated as i64, is_question);
+        sums.add(Measure::LoopAdditions, is_step * (tokens - repeated) as i64, is_question);
     }
     if tokens < CACHED_TOKENS_MIN {
         return;
     }
     let written = count(usage, &[TokenClass::CacheWrite, TokenClass::CacheWrite1h]);
-    tally.add(Measure::CacheWrites, written as i64, (tokens - read) as i64);
+    sums.add(Measure::CacheWrites, written as i64, (tokens - read) as i64);
     let seen = tokens * step.seen_share(target);
     if seen >= CACHED_TOKENS_MIN {
-        tally.add(Measure::CacheReads, read.min(seen) as i64, seen as i64);
+        sums.add(Measure::CacheReads, read.min(seen) as i64, seen as i64);
     }
 }
 

@@ -9,6 +9,8 @@ const PENALTY: f64 = 15.0;
 /// An instruction gets a weight if at least this many examples have it, and at most this percentage of them.
 const INSTRUCTION_MIN: usize = 5;
 const SHARED_PERCENT: usize = 90;
+/// The logarithm of the number of examples for each that has a word, at which the word's scale is one.
+const TYPICAL_RARITY: f64 = 3.0;
 const STEPS_MAX: usize = 40;
 /// The solver stops when the squared residual has shrunk to this share.
 const RESIDUAL_SHARE: f64 = 1e-8;
@@ -43,19 +45,33 @@ impl<'a> Row<'a> {
     }
 }
 
-/// The buckets that get a weight: all words of questions, and the instructions that tell some examples from others.
-pub(super) struct Columns(Vec<bool>);
+/// The scale of each column. A smaller one holds a weight closer to zero, and a column without any has no weight.
+///
+/// A question's word counts for less the more examples have it, so text that all share counts for nothing. An
+/// instruction counts if it tells some examples from the others.
+pub(super) struct Columns(Vec<f64>);
 
 impl Columns {
     pub(super) fn of<'a>(prompts: impl ExactSizeIterator<Item = &'a PromptFeatures>) -> Self {
-        let (telling, mut counts) =
-            (INSTRUCTION_MIN..=prompts.len() * SHARED_PERCENT / 100, vec![0; BUCKETS]);
+        let (n_prompts, mut counts) = (prompts.len(), vec![0; BUCKETS]);
         prompts.flat_map(by_range).flatten().for_each(|bucket| counts[usize::from(*bucket)] += 1);
-        Self((0..BUCKETS).map(|at| QUESTION.contains(&at) || telling.contains(&counts[at])).collect())
+        let scale = |(bucket, count): (usize, usize)| {
+            if QUESTION.contains(&bucket) {
+                return (((n_prompts + 1) as f64 / (count + 1) as f64).ln() / TYPICAL_RARITY).sqrt();
+            }
+            f64::from((INSTRUCTION_MIN..=n_prompts * SHARED_PERCENT / 100).contains(&count))
+        };
+        Self(counts.into_iter().enumerate().map(scale).chain([1.0; LENGTH_FEATURES]).collect())
     }
 
+    /// Returns whether a bucket is a word of questions, or an instruction that counts.
     pub(super) fn has(&self, bucket: usize) -> bool {
-        self.0.get(bucket) == Some(&true)
+        QUESTION.contains(&bucket) || bucket < BUCKETS && self.0[bucket] > 0.0
+    }
+
+    fn scaled(&self, mut values: Vec<f64>) -> Vec<f64> {
+        values.iter_mut().zip(&self.0).for_each(|(value, scale)| *value *= scale);
+        values
     }
 
     /// Returns a prompt without its other buckets.
@@ -66,17 +82,20 @@ impl Columns {
 }
 
 /// Returns the weights that best predict each row's value.
-pub(super) fn solve(rows: &[(Row<'_>, f64)]) -> Vec<f64> {
+pub(super) fn solve(rows: &[(Row<'_>, f64)], columns: &Columns) -> Vec<f64> {
     let (mut weights, mut residual) = (vec![0.0; WIDTH], vec![0.0; WIDTH]);
     rows.iter().for_each(|(row, value)| row.add_to(&mut residual, *value));
+    let mut residual = columns.scaled(residual);
     let (mut direction, mut error) = (residual.clone(), dot(&residual, &residual));
     let error_max = error * RESIDUAL_SHARE;
     for _ in 0..STEPS_MAX {
         if error <= error_max {
             break;
         }
-        let mut image: Vec<_> = direction.iter().map(|value| value * PENALTY).collect();
-        rows.iter().for_each(|(row, _)| row.add_to(&mut image, row.predict(&direction)));
+        let (scaled, mut image) = (columns.scaled(direction.clone()), vec![0.0; WIDTH]);
+        rows.iter().for_each(|(row, _)| row.add_to(&mut image, row.predict(&scaled)));
+        let mut image = columns.scaled(image);
+        add_scaled(&mut image, &direction, PENALTY);
         let step = error / dot(&direction, &image);
         add_scaled(&mut weights, &direction, step);
         add_scaled(&mut residual, &image, -step);
@@ -86,7 +105,7 @@ pub(super) fn solve(rows: &[(Row<'_>, f64)]) -> Vec<f64> {
             .zip(&residual)
             .for_each(|(value, left)| *value = left + *value * error / previous);
     }
-    weights
+    columns.scaled(weights)
 }
 
 pub(super) fn add_scaled(sum: &mut [f64], more: &[f64], factor: f64) {

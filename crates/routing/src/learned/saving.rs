@@ -4,7 +4,7 @@
 //! routing. The comparison therefore includes every effect of it: lost caches, longer replies and further steps.
 //! Each conversation is scaled by its predicted cost, which removes most of the difference in their sizes.
 
-use quorate_catalog::internal::{Measure, Observations, Tally};
+use quorate_catalog::internal::{Measure, Observations, Sums};
 
 pub(super) const CONTROL_GROUPS: u8 = 20;
 /// The fewest control conversations that give an interval.
@@ -34,14 +34,14 @@ impl<'a> Comparison<'a> {
     /// Returns the numbers of routed and of control conversations.
     #[must_use]
     pub fn conversations(&self) -> [i64; 2] {
-        let count = |tally: &Tally| tally.get(Measure::Predicted).count;
-        [count(&self.0.routed), self.0.control.values().map(count).sum()]
+        let count = |sums: &Sums| sums.get(Measure::Predicted).count;
+        [count(&self.0.route) + count(&self.0.routed), self.0.control.values().map(count).sum()]
     }
 
     /// Returns the saving that was estimated request by request.
     #[must_use]
     pub fn estimate(&self) -> i64 {
-        self.0.routed.get(Measure::EstimatedSaving).total
+        [&self.0.route, &self.0.routed].iter().map(|sums| sums.get(Measure::EstimatedSaving).total).sum()
     }
 
     /// Returns that estimate, which is the more precise figure, unless the control group contradicts it.
@@ -61,8 +61,7 @@ impl<'a> Comparison<'a> {
     /// Returns the bounds of the saving with 99 % confidence, once there are enough control conversations.
     #[must_use]
     pub fn interval(&self) -> Option<Interval> {
-        let totals =
-            |tally: &Tally| [Measure::Predicted, Measure::Billed].map(|it| tally.get(it).total as f64);
+        let totals = |sums: &Sums| [Measure::Predicted, Measure::Billed].map(|it| sums.get(it).total as f64);
         let groups = || self.0.control.values().map(totals);
         let [predicted, billed] = groups().fold([0.0; 2], |sum, own| [sum[0] + own[0], sum[1] + own[1]]);
         let n_groups = self.0.control.len() as f64;
@@ -76,7 +75,13 @@ impl<'a> Comparison<'a> {
             groups().map(|group| without(group).powi(2)).sum::<f64>() * (n_groups - 1.0) / n_groups;
         // The routed conversations' own costs at the best target would have varied too.
         let error = T * (variance * routed_predicted * (routed_predicted + predicted)).sqrt();
-        let saving = ratio * routed_predicted - routed_billed;
-        Some(Interval { low: saving - error, high: saving + error })
+        // The estimate for the first conversations, which were not compared, is taken to be as far off.
+        let scale =
+            self.conversations()[0] as f64 / self.0.routed.get(Measure::Predicted).count.max(1) as f64;
+        let missed = ratio * routed_predicted
+            - routed_billed
+            - self.0.routed.get(Measure::EstimatedSaving).total as f64;
+        let saving = self.estimate() as f64 + scale * missed;
+        Some(Interval { low: saving - scale * error, high: saving + scale * error })
     }
 }

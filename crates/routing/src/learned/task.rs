@@ -6,33 +6,37 @@ use super::templates::{Counter, Split, Templates};
 use quorate_catalog::learning::PromptFeatures;
 use std::borrow::Cow;
 
-/// A text up to this length is taken to refer to the question before it, as "Yes, go ahead." does.
+/// A text up to this length may refer to the question before it.
 const FOLLOW_UP_BYTES_MAX: usize = 64;
+/// One up to this length, such as "Yes, go ahead.", is no task of its own unless the router knows it as one.
+const REMARK_BYTES_MAX: usize = 32;
 /// The search for the task ends after this many texts of the user, or this many bytes of them.
-const TEXTS_MAX: usize = 12;
+const TEXTS_MAX: usize = 8;
 const SEARCHED_BYTES_MAX: usize = 1_024;
-/// The most recurring sentences that an example stores.
-const SENTENCES_MAX: usize = 128;
+/// The most recurring sentences of one text that an example stores.
+const SENTENCES_MAX: usize = 64;
 
 /// A user's text, its whole length, and the number of questions after its own. A long text lacks its middle.
 pub type UserText<'a> = (Cow<'a, str>, usize, usize);
 
 /// What a request asks for.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Task {
     /// The features of the text that states the task, and of the instructions around it.
     pub prompt: PromptFeatures,
-    /// The features of the other texts that were read. Each may be a harder task of its own.
-    pub others: Vec<PromptFeatures>,
+    /// Those of the earlier questions that it may refer to. A target must be good enough for them too.
+    pub earlier: Vec<PromptFeatures>,
+    /// Those of the user's other texts, which count only if they are familiar.
+    pub remarks: Vec<PromptFeatures>,
     /// Whether all texts are so short that the task may lie in a turn that the request does not have.
     pub is_follow_up: bool,
 }
 
 /// A text without its template.
-struct Candidate {
-    text: String,
+#[derive(Default)]
+struct Text<'a> {
+    fresh: Cow<'a, str>,
     length: usize,
-    n_later: usize,
     is_repeated: bool,
 }
 
@@ -44,81 +48,89 @@ impl Task {
     pub fn read<'a>(
         (templates, scope): (&Templates, u64),
         (request, is_new): (Option<u64>, bool),
-        system: &[(Cow<'_, str>, usize)],
+        system: Vec<(Cow<'a, str>, usize)>,
         user_texts: impl Iterator<Item = UserText<'a>>,
     ) -> Option<Self> {
         let counter =
             |is_counted: bool| Counter { templates, scope, request: request.filter(|_| is_counted) };
-        let (mut candidates, mut sentences) = (Vec::<Candidate>::new(), Vec::new());
-        for (text, length, n_later) in user_texts.take(TEXTS_MAX) {
-            // A text before a new one of the same question is a document or an agent's context.
-            let is_context = |last: &Candidate| last.n_later == n_later && !last.is_repeated;
-            if candidates.last().is_some_and(|last| is_context(last) || last.text == text) {
+        let (mut buckets, mut remarks) = (Buckets::default(), Vec::new());
+        let (mut questions, mut last_number) = (Vec::<Text<'_>>::new(), None);
+        for (text, length, number) in user_texts.take(TEXTS_MAX) {
+            // What stands before a new text of the same question is a document or an agent's context.
+            let is_same_question = last_number.replace(number) == Some(number);
+            if questions
+                .last()
+                .is_some_and(|last| is_same_question && !last.is_repeated || last.fresh == text)
+            {
                 continue;
             }
-            let split = counter(n_later == 0).split_question(&text);
-            let candidate = Candidate::of(split, (&text, length), n_later, &mut sentences);
-            let is_task = !candidate.is_repeated && !candidate.is_short();
-            candidates.push(candidate);
-            if is_task || candidates.iter().map(|it| it.text.len()).sum::<usize>() > SEARCHED_BYTES_MAX {
+            let mut own =
+                Text::of((text, length), |it| counter(number == 0).split_question(it), &mut buckets);
+            if let Some(repeated) = questions.last_mut().filter(|_| is_same_question) {
+                if !own.is_repeated || own.length > repeated.length {
+                    std::mem::swap(repeated, &mut own);
+                }
+                remarks.push(own);
+            } else {
+                questions.push(own);
+            }
+            let is_task =
+                questions.last().is_some_and(|it| !it.is_repeated && it.length > FOLLOW_UP_BYTES_MAX);
+            if is_task || questions.iter().map(|it| it.fresh.len()).sum::<usize>() > SEARCHED_BYTES_MAX {
                 break;
             }
         }
-        let (first, mut context) = (candidates.last()?.n_later, Candidate::EMPTY);
-        for (text, length) in system {
-            let split = counter(is_new).split_instructions(text);
-            let own = Candidate::of(split, (text, *length), first, &mut sentences);
-            context =
-                Candidate { text: context.text + &own.text, length: context.length + own.length, ..context };
+        let is_follow_up = questions.iter().all(|it| it.length <= FOLLOW_UP_BYTES_MAX);
+        let mut main = questions.remove(main_of(&questions)?);
+        let mut instructions = Text::default();
+        for text in system {
+            let own = Text::of(text, |it| counter(is_new).split_instructions(it), &mut buckets);
+            (instructions.fresh, instructions.length) =
+                (instructions.fresh + own.fresh, instructions.length + own.length);
         }
-        Some(Self::of(candidates, context, sentences))
+        if main.is_repeated && instructions.length > main.length {
+            std::mem::swap(&mut main, &mut instructions);
+        }
+        remarks.extend(questions.extract_if(.., |it| it.length <= REMARK_BYTES_MAX));
+        [&instructions]
+            .into_iter()
+            .chain(remarks.first())
+            .for_each(|it| buckets.add_context(&it.fresh, &it.fresh));
+        let [earlier, remarks] =
+            [questions, remarks].map(|all| all.iter().map(|it| features(&it.fresh, it.length)).collect());
+        Some(Self { prompt: buckets.with_question(&main.fresh, main.length), earlier, remarks, is_follow_up })
     }
 
     /// Returns the task of a single question.
     #[must_use]
     pub fn of_question(text: &str, length: usize) -> Self {
-        Self { prompt: features(text, length), others: Vec::new(), is_follow_up: false }
-    }
-
-    fn of(mut candidates: Vec<Candidate>, mut system: Candidate, mut sentences: Vec<u64>) -> Self {
-        let is_follow_up = candidates.iter().all(Candidate::is_short);
-        let first = candidates.last().map_or(0, |it| it.n_later);
-        let rank = |it: &Candidate| (it.n_later == first || !it.is_short(), !it.is_repeated, it.length);
-        let main = (0..candidates.len()).max_by_key(|at| rank(&candidates[*at])).unwrap_or(0);
-        let mut main = candidates.remove(main);
-        if main.is_repeated && system.length > main.length {
-            std::mem::swap(&mut main, &mut system);
-        }
-        let mut buckets = Buckets::default();
-        if sentences.len() > SENTENCES_MAX {
-            sentences.select_nth_unstable_by_key(SENTENCES_MAX, |hash| *hash as u32);
-        }
-        sentences.iter().take(SENTENCES_MAX).for_each(|hash| buckets.add_sentence(*hash));
-        [&system].into_iter().chain(candidates.first()).for_each(|it| buckets.add_context(&it.text));
-        Self {
-            prompt: buckets.with_question(&main.text, main.length),
-            others: candidates.iter().map(|it| features(&it.text, it.length)).collect(),
-            is_follow_up,
-        }
+        Self { prompt: features(text, length), ..Self::default() }
     }
 }
 
-impl Candidate {
-    const EMPTY: Self = Self { text: String::new(), length: 0, n_later: 0, is_repeated: false };
+/// Returns the latest question that is more than a remark, or else the first that is more than a greeting.
+fn main_of(latest_first: &[Text<'_>]) -> Option<usize> {
+    let longest = latest_first.iter().map(|it| it.length).max()?;
+    let first = || latest_first.iter().rposition(|it| 2 * it.length >= longest);
+    latest_first.iter().position(|it| it.length > REMARK_BYTES_MAX).or_else(first)
+}
 
+impl<'a> Text<'a> {
+    /// Moves a text's template to the buckets.
     fn of(
-        split: Split<'_>,
-        (whole, length): (&str, usize),
-        n_later: usize,
-        sentences: &mut Vec<u64>,
+        (text, length): (Cow<'a, str>, usize),
+        split: impl FnOnce(&str) -> Split<'_>,
+        buckets: &mut Buckets,
     ) -> Self {
-        let Split { fresh, mut recurring, is_repeated } = split;
-        let length = length.saturating_sub(whole.len() - fresh.len());
-        sentences.append(&mut recurring);
-        Self { text: fresh.into_owned(), length, n_later, is_repeated }
-    }
-
-    const fn is_short(&self) -> bool {
-        self.length <= FOLLOW_UP_BYTES_MAX
+        let Split { fresh, mut template, is_repeated } = split(&text);
+        if let Some((first, last)) = template.first().zip(template.last()) {
+            buckets.add_context(first.0, last.0);
+        }
+        if template.len() > SENTENCES_MAX {
+            template.select_nth_unstable_by_key(SENTENCES_MAX, |(_, hash)| *hash as u32);
+        }
+        template.iter().take(SENTENCES_MAX).for_each(|(_, hash)| buckets.add_sentence(*hash));
+        let n_removed = fresh.as_ref().map_or(0, |fresh| text.len() - fresh.len());
+        Self { fresh: fresh.map_or(text, Cow::Owned), length: length.saturating_sub(n_removed), is_repeated }
     }
 }

@@ -28,7 +28,7 @@ impl Node {
         self.1 += 1;
         let texts =
             questions.iter().rev().zip(0..).map(|(text, n_later)| (Cow::from(*text), text.len(), n_later));
-        Task::read((&self.0, 7), (Some(self.1), true), &[(system.into(), system.len())], texts).unwrap()
+        Task::read((&self.0, 7), (Some(self.1), true), vec![(system.into(), system.len())], texts).unwrap()
     }
 }
 
@@ -53,7 +53,7 @@ fn a_question_is_read_alike_wherever_it_stands() {
         |it| (String::new(), vec![format!("{0}\n{it}\n{0}", RULES.repeat(20))]),
         |it| (format!("{RULES}\n{it}"), vec!["Please give your answer now.".into()]),
         |it| (String::new(), vec![it.into(), "Yes, go ahead.".into(), "continue".into()]),
-        |it| (RULES.into(), vec![RULES.into(), format!("{RULES}\n{it}"), RULES.into(), RULES.into()]),
+        |it| (RULES.into(), vec![RULES.into(), format!("{RULES}\n{it}"), "Do it".into()]),
     ];
     for (number, place) in places.into_iter().enumerate() {
         let (mut node, mut rng) = (Node::default(), SeededRng::of_request(0));
@@ -61,7 +61,7 @@ fn a_question_is_read_alike_wherever_it_stands() {
             let (system, questions) = place(question);
             node.read(&system, &questions.iter().map(String::as_str).collect::<Vec<_>>())
         };
-        for _ in 0..5 {
+        for _ in 0..8 {
             read(&format!("{}?\nAnswer:", words(&mut rng, b'x', 20)));
             read(&format!("{}?", words(&mut rng, b'x', 3)));
         }
@@ -93,7 +93,7 @@ fn the_hashes_of_instructions_are_a_stored_format() {
     let tasks = [(); 5].map(|()| node.read("Prove it.", &["a"]));
     assert_eq!(
         [&tasks[0], &tasks[4]].map(|it| &it.prompt.words[1..]),
-        [&[11_117, 11_255, 11_601][..], &[9_475]]
+        [&[11_117, 11_255, 11_601][..], &[9_649, 11_117, 11_255, 11_601]]
     );
 }
 
@@ -140,8 +140,7 @@ impl Route {
 
     /// Returns how many of 100 prompts are familiar, and how many go to the cheap target.
     fn trusted(&mut self, kind: u8, client: u64) -> [usize; 2] {
-        let tasks =
-            [(); 100].map(|()| Task { prompt: self.prompt(kind), others: Vec::new(), is_follow_up: false });
+        let tasks = [(); 100].map(|()| Task { prompt: self.prompt(kind), ..Task::default() });
         let (router, coverage) = self.fitted.as_ref().unwrap();
         let verdicts: Vec<_> =
             tasks.iter().filter_map(|it| judge_task(router, Some(coverage), it, client)).collect();
@@ -159,6 +158,19 @@ fn new_traffic_is_trusted_only_as_far_as_its_own_samples_go() {
     // Together with the old examples, all of the new traffic could go to the cheap target and seem to keep the floor.
     route.learn(150, (b'y', 20), &many).fit();
     assert!(matches!(route.trusted(b'y', 9), [90..=100, 0..25]) && route.trusted(b'x', 9)[1] >= 95);
+}
+
+#[test]
+fn a_follow_up_that_is_more_than_a_remark_must_be_familiar_itself() {
+    let (mut node, mut route, mut rng) = (Node::default(), Route::default(), SeededRng::of_request(0));
+    route.learn(600, (b'x', 1), &[None]).fit();
+    let ((router, coverage), recurring) = (route.fitted.unwrap(), words(&mut rng, b'y', 40));
+    let mut n_familiar = |follow_up: &dyn Fn(&mut SeededRng) -> String| {
+        let tasks = [(); 20].map(|()| node.read("", &[&words(&mut rng, b'x', 12), &follow_up(&mut rng)]));
+        tasks.iter().filter(|it| judge_task(&router, Some(&coverage), it, 1).is_some()).count()
+    };
+    assert!(n_familiar(&|_| "Yes, go ahead.".to_owned()) >= 18);
+    assert_eq!([n_familiar(&|rng| words(rng, b'y', 12)), n_familiar(&|_| recurring.clone())], [0, 0]);
 }
 
 #[test]
@@ -200,10 +212,15 @@ fn instructions_count_unless_nearly_all_examples_have_them() {
     }
     route.fit();
     let ((router, coverage), easy) = (route.fitted.unwrap(), read("Greet them."));
-    let choices = [read("Prove it."), easy.clone(), read("Translate it.")];
+    let choices = [
+        read("Prove it."),
+        easy.clone(),
+        read("Greet them.\nToday is Monday."),
+        read(&words(&mut SeededRng::of_request(1), b'y', 30)),
+    ];
     assert_eq!(
         choices.map(|it| Some(judge_task(&router, Some(&coverage), &it, 1)?.choice(0.95))),
-        [Some(1), Some(0), None]
+        [Some(1), Some(0), Some(0), None]
     );
     let shared = by_range(&read("").prompt)[1].to_vec();
     let without = PromptFeatures {

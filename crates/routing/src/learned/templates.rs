@@ -1,9 +1,10 @@
 //! Counts sentences, and so separates an application's recurring text from what is new in a request.
 //!
 //! Each node counts its own traffic, in a table of fixed size that holds no text. A rare sentence loses its place
-//! to the next one, and a frequent one keeps it.
+//! to the next one, and a frequent one keeps it. A line that recurs as a whole counts as one sentence.
 
-use std::borrow::Cow;
+use crate::seeded_rng::mix;
+use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 /// A sentence recurs once this many requests have had it.
@@ -16,7 +17,9 @@ const TEMPLATE_BYTES_MIN: usize = 40;
 /// A full stop after fewer bytes ends no sentence, so that the items of a list stay whole.
 const SENTENCE_BYTES_MIN: usize = 24;
 /// Bounds the time that a text of very short lines takes.
-const SENTENCES_MAX: usize = 256;
+const PIECES_MAX: usize = 256;
+/// The search for a template ends at each side after this much text that no other request has had.
+const UNSEEN_BYTES_MAX: usize = 384;
 const ROWS: usize = 4_096;
 
 /// The counts of recent sentences. Concurrent requests may lose a count, which does no harm.
@@ -43,9 +46,10 @@ pub(super) struct Counter<'a> {
 
 /// A text, divided into what recurs and what does not.
 pub(super) struct Split<'a> {
-    pub(super) fresh: Cow<'a, str>,
-    /// The hashes of the sentences that were taken out. They are a stored format.
-    pub(super) recurring: Vec<u64>,
+    /// What is left, if anything was taken out.
+    pub(super) fresh: Option<String>,
+    /// The sentences that were taken out, with their hashes. The hashes are a stored format.
+    pub(super) template: Vec<(&'a str, u64)>,
     /// Whether every sentence recurs, including those that are left.
     pub(super) is_repeated: bool,
 }
@@ -62,7 +66,7 @@ impl Counter<'_> {
         let sentences = self.count(text);
         let rarest = sentences.iter().map(|it| it.count).min().unwrap_or(0);
         let limit = RECURRING_MIN.max(rarest.saturating_mul(RECURRING_RATIO));
-        split(text, &sentences, &template_marks(&sentences, limit))
+        split(&sentences, &template_marks(&sentences, limit))
     }
 
     /// Takes the recurring text out of a system prompt, which may be all of it.
@@ -71,12 +75,38 @@ impl Counter<'_> {
         let is_fixed = sentences.iter().all(|it| it.count >= RECURRING_MIN);
         let marks =
             if is_fixed { vec![true; sentences.len()] } else { template_marks(&sentences, RECURRING_MIN) };
-        split(text, &sentences, &marks)
+        split(&sentences, &marks)
     }
 
+    /// Returns a text's sentences. Those in the middle of a new text are not counted.
     fn count(self, text: &str) -> Vec<Sentence<'_>> {
-        let hashed = sentences(text).map(|text| (text, hash(text.trim_ascii_end().as_bytes())));
-        hashed.map(|(text, hash)| Sentence { text, hash, count: self.add(hash ^ self.scope) }).collect()
+        let mut unread: VecDeque<_> =
+            pieces(text.trim_ascii_start(), line_end).map(|line| (line, true)).collect();
+        let (mut sentences, mut n_first) = (Vec::with_capacity(unread.len() + 4), 0);
+        for is_forward in [true, false] {
+            let mut n_unseen = 0;
+            n_first = sentences.len();
+            while n_unseen < UNSEEN_BYTES_MAX
+                && let Some((text, is_line)) = if is_forward { unread.pop_front() } else { unread.pop_back() }
+            {
+                let hash = hash(text.trim_ascii_end().as_bytes());
+                let count = self.add(hash ^ self.scope);
+                if is_line
+                    && count < RECURRING_MIN
+                    && sentence_end(text.trim_ascii_end().as_bytes()).is_some()
+                {
+                    let n_before = unread.len();
+                    unread.extend(pieces(text, sentence_end).map(|sentence| (sentence, false)));
+                    unread.rotate_right(if is_forward { unread.len() - n_before } else { 0 });
+                    continue;
+                }
+                n_unseen = if count > 1 { 0 } else { n_unseen + text.len() };
+                sentences.push(Sentence { text, hash, count });
+            }
+        }
+        sentences.extend(unread.into_iter().rev().map(|(text, _)| Sentence { text, hash: 0, count: 0 }));
+        sentences[n_first..].reverse();
+        sentences
     }
 
     /// Counts a sentence once for each request, and returns its count.
@@ -90,10 +120,10 @@ impl Counter<'_> {
             slot.store(head << 32 | u64::from(count), Relaxed);
             return count;
         }
-        let slots = row.iter().map(|slot| (slot, slot.load(Relaxed)));
         // Starting elsewhere each time, a newcomer does not always displace the previous one.
-        let rarest = slots.cycle().skip(tag as usize % 4).take(4).min_by_key(|(_, value)| *value as u32);
-        if let Some((slot, value)) = rarest {
+        let slots =
+            [0, 1, 2, 3].map(|at| &row[(at + tag as usize) % 4]).map(|slot| (slot, slot.load(Relaxed)));
+        if let Some((slot, value)) = slots.into_iter().min_by_key(|(_, value)| *value as u32) {
             slot.store(if value as u32 > 1 { value - 1 } else { head << 32 | 1 }, Relaxed);
         }
         1
@@ -113,34 +143,41 @@ fn template_marks(sentences: &[Sentence<'_>], limit: u32) -> Vec<bool> {
     marks
 }
 
-fn split<'a>(text: &'a str, sentences: &[Sentence<'_>], is_template: &[bool]) -> Split<'a> {
+fn split<'a>(sentences: &[Sentence<'a>], is_template: &[bool]) -> Split<'a> {
     let marked = |mark| sentences.iter().zip(is_template).filter(move |it| *it.1 == mark).map(|it| it.0);
-    let recurring: Vec<_> = marked(true).map(|it| it.hash).collect();
-    let fresh = if recurring.is_empty() { text.into() } else { marked(false).map(|it| it.text).collect() };
-    Split { fresh, recurring, is_repeated: sentences.iter().all(|it| it.count >= RECURRING_MIN) }
+    let template: Vec<_> = marked(true).map(|it| (it.text, it.hash)).collect();
+    let fresh = (!template.is_empty()).then(|| marked(false).map(|it| it.text).collect());
+    Split { fresh, template, is_repeated: sentences.iter().all(|it| it.count >= RECURRING_MIN) }
 }
 
-/// Returns the lines and sentences of a text, each with the white space after it.
-fn sentences(text: &str) -> impl Iterator<Item = &str> {
-    let (mut rest, mut n_left) = (text.trim_ascii_start(), SENTENCES_MAX);
-    std::iter::from_fn(move || {
-        let bytes = rest.as_bytes();
-        let is_end =
-            |at: &usize| bytes[*at] == b'\n' || *at >= SENTENCE_BYTES_MIN && bytes.get(at + 1) == Some(&b' ');
-        n_left = n_left.checked_sub(1).filter(|_| !rest.is_empty())?;
-        let end = memchr::memchr2_iter(b'\n', b'.', bytes).find(is_end).filter(|_| n_left > 0);
+/// Cuts a text after each position that `end_of` finds, and after the white space that follows it.
+fn pieces(mut rest: &str, end_of: fn(&[u8]) -> Option<usize>) -> impl Iterator<Item = &str> {
+    (0..PIECES_MAX).rev().map_while(move |n_left| {
+        let end = end_of(rest.as_bytes()).filter(|_| n_left > 0);
         let later = end.map_or("", |at| rest[at + 1..].trim_ascii_start());
-        Some(&std::mem::replace(&mut rest, later)[..bytes.len() - later.len()])
+        let length = rest.len() - later.len();
+        (length > 0).then(|| &std::mem::replace(&mut rest, later)[..length])
     })
 }
 
-/// Multiplies and folds eight bytes at a time.
+fn line_end(text: &[u8]) -> Option<usize> {
+    memchr::memchr(b'\n', text)
+}
+
+fn sentence_end(text: &[u8]) -> Option<usize> {
+    let stops = memchr::memchr_iter(b'.', text.get(SENTENCE_BYTES_MIN..)?);
+    stops.map(|at| at + SENTENCE_BYTES_MIN).find(|at| text.get(at + 1) == Some(&b' '))
+}
+
+/// Multiplies and folds sixteen bytes at a time, as wyhash does.
 fn hash(bytes: &[u8]) -> u64 {
-    let fold = |hash: u64, word: [u8; 8]| {
-        let product = u128::from(hash ^ u64::from_le_bytes(word)) * 0x9E37_79B9_7F4A_7C15;
+    let fold = |hash: u64, block: [u8; 16]| {
+        let block = u128::from_le_bytes(block);
+        let product =
+            u128::from(block as u64 ^ hash) * u128::from((block >> 64) as u64 ^ 0x9E37_79B9_7F4A_7C15);
         product as u64 ^ (product >> 64) as u64
     };
-    let ((words, tail), mut last) = (bytes.as_chunks::<8>(), [0; 8]);
+    let ((blocks, tail), mut last) = (bytes.as_chunks::<16>(), [0; 16]);
     last[..tail.len()].copy_from_slice(tail);
-    crate::seeded_rng::mix(words.iter().copied().chain([last]).fold(bytes.len() as u64, fold))
+    mix(fold(blocks.iter().copied().fold(mix(bytes.len() as u64), fold), last))
 }

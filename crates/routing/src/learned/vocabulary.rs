@@ -1,7 +1,7 @@
 //! Tells whether a prompt is like some examples.
 //!
 //! A prompt is novel if the words of its question are rare among the examples, if it lacks words that most of them
-//! have, or if many of its instructions are unknown. The examples' own novelty sets the limits.
+//! have, or if many words of its instructions are unknown. The examples' own novelty sets the limits.
 
 use super::features::{BUCKETS, QUESTION, by_range};
 use quorate_catalog::internal::Vocabulary;
@@ -11,13 +11,12 @@ use std::sync::LazyLock;
 
 /// The fewest examples that describe some traffic.
 pub(super) const EXAMPLES_MIN: usize = 50;
-/// An instruction is known once this many samples have had it.
+/// A word of the instructions is known once this many samples have had it.
 const KNOWN_MIN: u32 = 5;
 /// A limit lies beyond this share of the examples, by a quarter of its distance from the median and by [`SLACK`].
-/// A few examples have unknown instructions only because their node had just started.
-const QUANTILES: Novelty = [0.98, 0.98, 0.95, 0.95];
+const QUANTILES: Novelty = [0.98, 0.98, 0.95];
 /// For examples that are all alike. It lets a quarter of the instructions change.
-const SLACK: Novelty = [0.05, 0.5, 0.25, 0.25];
+const SLACK: Novelty = [0.05, 0.5, 0.25];
 /// The absence of a rarer word says only that a prompt is short.
 const FREQUENT_SHARE: f64 = 0.1;
 /// The characters of [`Vocabulary::frequencies`], which are steps of a word's log odds.
@@ -26,9 +25,8 @@ const LAST: u8 = b'~';
 const STEPS_PER_UNIT: f64 = 4.5;
 const LOG_ODDS_MIN: f64 = -10.0;
 
-/// The rarity of the question's words, the absence of frequent ones, and the unknown shares of the recurring
-/// sentences and of the other words.
-type Novelty = [f64; 4];
+/// The rarity of the question's words, the absence of frequent ones, and the unknown share of the other words.
+type Novelty = [f64; 3];
 
 /// How unlikely the presence and the absence of a word are, by its character.
 static SURPRISE: LazyLock<[[f64; 2]; 256]> = LazyLock::new(|| {
@@ -104,15 +102,12 @@ fn stored(vocabulary: &Vocabulary, bucket: usize) -> u8 {
 
 /// `frequency` gives the character of a bucket that the prompt has.
 fn novelty(vocabulary: &Vocabulary, prompt: &PromptFeatures, frequency: impl Fn(usize) -> u8) -> Novelty {
-    let ([question, sentences, context], surprise) = (by_range(prompt), &*SURPRISE);
+    let ([question, _, context], surprise) = (by_range(prompt), &*SURPRISE);
     let (mut rarity, mut absence) = (0.0, vocabulary.absence.get());
     for bucket in question.iter().map(|it| usize::from(*it)) {
         rarity += surprise[usize::from(frequency(bucket))][0];
         absence -= surprise[usize::from(stored(vocabulary, bucket))][1];
     }
-    let unknown_share = |buckets: &[u16]| {
-        buckets.iter().filter(|it| frequency(usize::from(**it)) == FIRST).count() as f64
-            / buckets.len().max(1) as f64
-    };
-    [rarity / question.len().max(1) as f64, absence, unknown_share(sentences), unknown_share(context)]
+    let n_unknown = context.iter().filter(|it| frequency(usize::from(**it)) == FIRST).count();
+    [rarity / question.len().max(1) as f64, absence, n_unknown as f64 / context.len().max(1) as f64]
 }

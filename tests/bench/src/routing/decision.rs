@@ -39,10 +39,17 @@ fn decide(
     let turns = Conversation::of(request);
     let opening = turns.opening();
     black_box(BuildHasherDefault::<DefaultHasher>::default().hash_one((opening.system, opening.questions)));
-    black_box((turns.ends_with_tool_result(), turns.preamble()));
-    let task = Task::read((templates, 0), (Some(number), true), &turns.system_texts(), turns.user_texts())?;
-    black_box(judge_task(router, Some(coverage), &task, 0));
-    let good_enough = judge_task(router, None, &task, 0)?.good_enough(FLOOR / 2.0);
-    let turn = Turn { tokens: task.prompt.bytes.into(), has_tools: true, is_tool_step: false, good_enough };
+    black_box((
+        turns.ends_with_tool_result(),
+        turns.preamble(),
+        turns.instructions(),
+        turns.last_questions(),
+    ));
+    let task = Task::read((templates, 0), (Some(number), true), turns.system_texts(), turns.user_texts())?;
+    let verdict = judge_task(router, Some(coverage), &task, 0);
+    black_box(verdict.map(|it| it.good_enough(FLOOR)));
+    let (tokens, good_enough) = (task.prompt.bytes.into(), [1 - STRONG].into_iter().collect());
+    let turn =
+        Turn { tokens, has_tools: turns.instructions()[0] != b"null", is_tool_step: false, good_enough };
     Some(Step::take(costs, None, turn, || Group::Routed))
 }

@@ -72,9 +72,10 @@ pub(super) fn decide(
         // The seed differs from those of load balancing, shadow traffic and samples.
         let rng = SeededRng::of_request(!exchange.number ^ services.node.replica.boot().get());
         let draw =
-            || if route.policy().shadow { Group::Routed } else { services.learner.control.group(costs, rng) };
+            || if route.policy().shadow { Group::Trial } else { services.learner.control.group(costs, rng) };
         Step::take(costs, history.earlier, turn, draw)
     });
+    step.progress.marks = history.marks;
     let is_lowered = !good_enough.unwrap_or_default().unpaced.has(step.progress.target);
     let was_paced = history.is_tool_step && history.earlier.is_some_and(|it| it.is_paced);
     step.progress.is_paced = step.progress.target != route.best && (is_lowered || was_paced);
@@ -92,7 +93,7 @@ pub(super) fn read_task(
         return turns.question().map(|(text, length)| Task::of_question(&text, length));
     }
     let templates = (&services.learner.templates, hint_key(&route.id.0));
-    Task::read(templates, counting, &turns.system_texts(), turns.user_texts())
+    Task::read(templates, counting, turns.system_texts(), turns.user_texts())
 }
 
 fn reason(route: &RouteView, step: &Step) -> RoutingReason {

@@ -14,8 +14,8 @@ const PROMPT_CACHE_TTL: Duration = Duration::from_secs(600);
 /// The other nodes hear of a busy preamble this often.
 const BUSY_REFRESH: Duration = Duration::from_secs(60);
 const BYTES_PER_TOKEN: usize = 4;
-/// The bytes in the middle and at the end of each part that identify a preamble, besides its length.
-const SAMPLED_BYTES: usize = 128;
+/// The bytes at each end and in the middle that identify a text, besides its length.
+const EXCERPT_BYTES: usize = 64;
 
 /// What the node knows of a request's past, and the names under which it remembers the request.
 #[derive(Default)]
@@ -28,6 +28,8 @@ pub(super) struct History {
     pub(super) tokens: u64,
     /// Identifies the conversation on all nodes.
     pub(super) conversation: Option<u64>,
+    /// See [`Progress::marks`].
+    pub(super) marks: [u32; 2],
     /// The key and the tokens of a preamble whose progress must be stored.
     preamble: Option<(u64, u64)>,
 }
@@ -50,17 +52,28 @@ impl History {
         let stored = own.filter(|_| turns.previous_response().is_some()).map_or(0, |it| it.tokens);
         let tokens = stored + (request.inference.client_len() / BYTES_PER_TOKEN) as u64;
         let is_tool_step = own.is_some() && turns.ends_with_tool_result();
-        // Requests that only open alike, such as those with the same examples, do not keep growing.
-        let own = own.filter(|it| is_tool_step || it.tokens < tokens);
+        let (is_stored, is_long) =
+            (turns.previous_response().is_some(), tokens >= Progress::PREAMBLE_TOKENS_MIN);
+        // A loop repeats its question, and finding that takes as long as the loop is.
+        let [question, previous] = if is_tool_step {
+            [own.map(|it| it.marks[1]); 2]
+        } else {
+            turns.last_questions().map(|it| it.map(|it| mark(&[it.as_bytes()])))
+        };
+        let marks = [mark(&turns.instructions()), question.unwrap_or(0)];
+        // Requests may only open alike, or share a session. Changed instructions are a miss in any prompt cache.
+        let own = own.filter(|it| is_stored || previous == Some(it.marks[1]));
+        let own = own.map(|it| if is_stored || it.marks[0] == marks[0] { it } else { it.expired() });
         let mut history = Self {
             earlier: own,
             is_continued: own.is_some(),
             is_tool_step,
             tokens,
             conversation,
+            marks,
             preamble: None,
         };
-        let may_share = !is_tool_step && stored == 0 && tokens >= Progress::PREAMBLE_TOKENS_MIN;
+        let may_share = is_long && !is_tool_step && !is_stored;
         let Some((key, tokens)) = may_share.then(|| preamble(route, turns)).flatten() else { return history };
         let shared = recall(key).filter(|(it, _)| it.tokens > 0 && (own.is_none() || it.is_busy()));
         if let Some((progress, _)) = shared {
@@ -92,11 +105,17 @@ pub(super) fn response_key(route: &RouteView, id: &str) -> u64 {
 fn preamble(route: &RouteView, turns: &Conversation<'_>) -> Option<(u64, u64)> {
     let parts = turns.preamble();
     let tokens = (parts.iter().map(|part| part.len()).sum::<usize>() / BYTES_PER_TOKEN) as u64;
-    let sampled = parts.map(|part| {
-        let before = |end: usize| &part[end.saturating_sub(SAMPLED_BYTES)..end];
-        (part.len(), before(part.len() / 2), before(part.len()))
-    });
-    (tokens >= Progress::PREAMBLE_TOKENS_MIN).then(|| (hint_key((&route.id, sampled)), tokens))
+    (tokens >= Progress::PREAMBLE_TOKENS_MIN).then(|| (hint_key((&route.id, parts.map(excerpt))), tokens))
+}
+
+fn mark<const N: usize>(texts: &[&[u8]; N]) -> u32 {
+    hint_key(texts.map(excerpt).as_slice()) as u32
+}
+
+/// Returns what identifies a text.
+fn excerpt(text: &[u8]) -> (usize, [&[u8]; 3]) {
+    let ends = [EXCERPT_BYTES.min(text.len()), text.len() / 2, text.len()];
+    (text.len(), ends.map(|end| &text[end.saturating_sub(EXCERPT_BYTES)..end]))
 }
 
 /// Returns a request's conversation, and the names that its previous turn may have had.

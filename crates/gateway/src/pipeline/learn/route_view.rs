@@ -6,7 +6,7 @@ use crate::request::Admitted;
 use quorate_catalog::internal::{Coverage, LEVEL_OPTIONS, LearningDetails};
 use quorate_catalog::learning::{ListPrice, RouterVersion};
 use quorate_catalog::{ApiKey, LearningPolicy, Model, Prices, Route};
-use quorate_routing::internal::{CostModel, Task, Verdict, judge_task};
+use quorate_routing::internal::{CostModel, Task, Verdict, judge_task, sampling_factors};
 use std::sync::Arc;
 
 /// The route's settings, targets and router, read under one lock.
@@ -19,7 +19,8 @@ pub(super) struct RouteView {
     pub(super) best: usize,
     pub(super) version: Option<Arc<RouterVersion>>,
     pub(super) has_retreated: bool,
-    pub(super) n_examples: usize,
+    /// How far the sample rate may rise for a familiar request, and for an unfamiliar one.
+    pub(super) sampling_factors: [f64; 2],
     /// Whether the task is read among its instructions. A router from before level 5 knows only bare questions.
     pub(super) reads_tasks: bool,
     details: Arc<LearningDetails>,
@@ -44,7 +45,7 @@ impl RouteView {
             has_retreated: state.retreat.is_some(),
             sample_rate: request.route.spec.learning_policy().sample_rate.get()
                 / if state.totals.is_failing() { 10.0 } else { 1.0 },
-            n_examples: state.examples.len(),
+            sampling_factors: sampling_factors(state),
             reads_tasks: level >= LEVEL_OPTIONS
                 && state.active.is_none_or(|it| details.coverage.contains_key(&it)),
             details,

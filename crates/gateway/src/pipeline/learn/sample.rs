@@ -27,7 +27,7 @@ use quorate_dialect::content::Conversation;
 use quorate_dialect::{ClientApi, Operation};
 use quorate_domain::Subject;
 use quorate_routing::SeededRng;
-use quorate_routing::internal::{Task, boosted_rate, observe_sample};
+use quorate_routing::internal::{Task, observe_sample};
 use quorate_routing::learned::margin;
 use quorate_rules::internal::Purpose;
 use serde_json::{Value, json};
@@ -154,7 +154,7 @@ impl Sample {
         replies.rotate_left(shift);
         let response = self.ask_judge(calls, &replies).await;
         let response =
-            response.map_err(|code| format!("the judge {} failed: {code}", self.judge.spec.name))?;
+            response.map_err(|code| calls.failure(&format!("the judge {}", self.judge.spec.name), code))?;
         let mut scores =
             judge::scores(&response, replies.len()).ok_or("the judge's reply has no list of scores")?;
         scores.rotate_right(shift);
@@ -169,7 +169,7 @@ impl Sample {
         known: Option<Reply>,
     ) -> Result<(String, Option<BillableUsage>), String> {
         let (name, Exchange { api, is_stream, .. }) = (&model.spec.name, &calls.parent);
-        let failed = |code| format!("the target {name} failed: {code}");
+        let failed = |code| calls.failure(&format!("the target {name}"), code);
         let Reply { body, usage } = match known {
             Some(reply) => reply,
             None => calls
@@ -235,9 +235,8 @@ fn is_drawn(services: &Services, (route, decision): (&RouteView, &Decision), exc
             .filter_map(|id| ledger.budget(*id))
             .all(|budget| budget.current().used().get() <= budget.spec().limit.get() / 100 * BOOST_PERCENT)
     };
-    let is_unfamiliar = decision.reason == RoutingReason::Unfamiliar;
-    is_within(route.sample_rate)
-        || is_within(boosted_rate(route.sample_rate, route.n_examples, is_unfamiliar)) && has_room()
+    let factor = route.sampling_factors[usize::from(decision.reason == RoutingReason::Unfamiliar)];
+    is_within(route.sample_rate) || is_within(route.sample_rate * factor) && has_room()
 }
 
 /// Returns whether the request's conditions, region and preferences allow every target, and one of the judge's.

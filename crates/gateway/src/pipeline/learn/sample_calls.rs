@@ -1,6 +1,7 @@
 //! The calls to providers that one sample makes. The budget `learning:ROUTE` pays for them, and no client does.
 
 use crate::billing::by_class;
+use crate::error::ErrorCode;
 use crate::learner::RouteEpoch;
 use crate::pipeline::dispatch::run_child;
 use crate::pipeline::run_input_guardrails::Screened;
@@ -36,6 +37,19 @@ impl SampleCalls {
     pub(super) fn charge_to_learning(&self, request: &mut Admitted) {
         request.payer = request.payer.for_purpose(Purpose::Sample);
         request.payer.learning_route = Some(self.route.0.clone());
+    }
+
+    /// Says why a call to a model has failed. The gateway's own refusal must not read like the provider's.
+    pub(super) fn failure(&self, model: &str, code: &str) -> String {
+        if [ErrorCode::BudgetExhausted, ErrorCode::RequestExceedsBudget].iter().any(|it| it.as_str() == code)
+        {
+            return format!(
+                "{}: see that of learning:{} and the cluster's",
+                LearningTotals::NO_BUDGET,
+                self.route.0
+            );
+        }
+        format!("{model} failed: {code}")
     }
 
     /// Returns the response, or an error code.

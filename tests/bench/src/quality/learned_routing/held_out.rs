@@ -46,7 +46,7 @@ fn row(name: &str, examples: &[Arc<Example>], count: usize, is_judged: bool) -> 
         let Split { training, held_out } = if is_judged { split.judged(&mut rng) } else { split };
         let (router, coverage) = fit(&training)?;
         let choose = |example: &Example| {
-            let task = Task { prompt: example.prompt.clone(), others: Vec::new(), is_follow_up: false };
+            let task = Task { prompt: example.prompt.clone(), ..Task::default() };
             judge_task(&router, Some(&coverage), &task, 0).map_or(STRONG, |verdict| verdict.choice(FLOOR))
         };
         let predictor = router.predictors.first().context("the cheap model counts as the best")?;
