@@ -15,6 +15,8 @@ const OTHER_NAMES: &[&str] = &[
     "integer", "count", "counter",
 ];
 const CARD_DIGITS_MAX: usize = 19;
+/// Words can pass the checksum too, as in "IE11 log in works for ports".
+const IBAN_DIGITS_MIN: usize = 6;
 /// Each country of the IBAN registry with its length.
 const IBAN_LENGTHS: &str = "\
     AD24AE23AL28AT20AZ28BA20BE16BG22BH22BI27BR29BY28CH21CR22CY28CZ24DE22DJ27DK18DO28EE20EG29ES24FI18FK18FO18\
@@ -158,6 +160,9 @@ pub(super) fn iban(input: Input<'_>, at: usize) -> Decided<Option<usize>> {
     if text.iter().all(|it| it.is_ascii_hexdigit() || b" -".contains(it))
         && text[2..].iter().any(u8::is_ascii_alphabetic)
     {
+        return Ok(None);
+    }
+    if text.iter().filter(|it| it.is_ascii_digit()).count() < IBAN_DIGITS_MIN {
         return Ok(None);
     }
     let rotated = input.text[at + 4..end].chars().chain(input.text[at..at + 4].chars());

@@ -5,8 +5,8 @@
 
 use super::azure_keys::azure_key;
 use super::context::{ends_with_word, has_word, searcher, split_gap, split_run, strip_word};
-use super::interface_texts::{is_route, is_translation};
-use super::literals::{VALUE_BYTES_MAX, quoted, spaces};
+use super::interface_texts::{is_colour, is_route, is_translation};
+use super::literals::{VALUE_BYTES_MAX, blank, quoted, spaces};
 use super::scan::{Decided, Finder, Input, Match};
 use super::secret_values::{
     BASE64, PASSWORD, count_numbers, decode_base64, is_description, is_evident_password, is_password,
@@ -289,6 +289,7 @@ impl Assignment<'_> {
             _ if self.operator == Operator::Tight && input.byte(at)? == b'`' && value.contains(' ') => false,
             Kind::Basic => has_user_and_password(value),
             _ if !is_quoted && self.is_expression(value, next) => false,
+            _ if !is_quoted && self.is_syntax(input, &range)? => false,
             Kind::Bearer => is_token(value),
             _ if self.may_be_prose(is_quoted) => self.is_specific() && is_token(value),
             Kind::Token => is_token(value),
@@ -296,6 +297,7 @@ impl Assignment<'_> {
         };
         let is_secret = is_secret
             && !is_route(value)
+            && (self.is_setting() || !is_colour(value))
             && !is_translation(self.name, value, self.is_setting() && self.operator != Operator::Tag);
         Ok(is_secret.then(|| Match::new(range, if self.kind == Kind::Password { PASSWORD } else { SECRET })))
     }
@@ -369,8 +371,8 @@ impl Assignment<'_> {
                     || (self.name == b"Password" && matches!(self.before, [] | [.., b'\n' | b'"' | b'\'']))
                     || (self.is_parameter() && !self.name.contains(&b'.'))
                     || self.is_libpq_parameter()
-|| self.follows_option()
-|| self.is_in_list()
+                    || self.follows_option()
+                    || self.is_in_list()
             }
             Operator::Space => {
                 self.name.starts_with(b"--") || self.name == b"requirepass" || self.before.ends_with(b"ENV ")
@@ -401,7 +403,8 @@ impl Assignment<'_> {
                 byte if byte == delimiter && self.is_parameter() => true,
                 // These may be in a password, unless another parameter follows.
                 b';' | b'&' | b',' => {
-                    matches!(input.byte(input.run(end + 1, 32, is_name_byte)?)?, b'=' | b':')
+                    let name = end + 1 + usize::from(input.starts_with(end, ",$")?);
+                    matches!(input.byte(input.run(name, 32, is_name_byte)?)?, b'=' | b':')
                 }
                 // The end of a link in Markdown.
                 b')' | b']' => matches!(input.byte(end + 1)?, b']' | b'('),
@@ -432,7 +435,8 @@ impl Assignment<'_> {
         let is_password_name = self.kind == Kind::Password;
         let ends_line = matches!(next, 0 | b'\n' | b'\r');
         // Kubernetes and vaults name their secrets like `shop/tls-1`.
-        let is_resource = value.contains('/') || (value.contains('-') && !is_capitals(self.name));
+        let is_resource =
+            value.contains('/') || value.contains("%2F") || (value.contains('-') && !is_capitals(self.name));
         let is_plausible = match self.operator {
             _ if !is_password_name && (is_resource || !value.is_ascii()) => false,
             _ if is_quoted && has_digit && value.bytes().all(|it| it.is_ascii_alphanumeric()) => true,
@@ -459,6 +463,19 @@ impl Assignment<'_> {
             }
         };
         is_plausible && PASSWORD_BYTES.contains(&value.len()) && is_password(value)
+    }
+
+    /// Returns whether a word after a colon is a tag of YAML, such as `!vault`, or a variable in an object literal.
+    fn is_syntax(&self, input: Input<'_>, value: &Range<usize>) -> Decided<bool> {
+        let is_word = |it: &[u8]| self.operator == Operator::Colon && it.iter().all(u8::is_ascii_alphabetic);
+        Ok(match &input.text.as_bytes()[value.clone()] {
+            [b'!', tag @ ..] => is_word(tag) && input.byte(value.end)? == b' ',
+            word if is_word(word) && !word.iter().any(u8::is_ascii_uppercase) => {
+                matches!(self.before, [.., b'\'' | b'"', b',', b' '])
+                    || (self.before.ends_with(b" ") && input.byte(blank(input, value.end)?)? == b'}')
+            }
+            _ => false,
+        })
     }
 
     /// Returns whether a value without quotes is a variable, a call, a type or a member.

@@ -116,8 +116,10 @@ pub(super) fn pgpass(input: Input<'_>, at: usize) -> Decided<Option<Match>> {
     let is_name = |it: &str| it == "*" || !it.bytes().all(|it| it.is_ascii_hexdigit());
     let is_entry = matches!(fields[..], [host, port, database, user, ""]
         if !host.is_empty() && (port == "*" || port.parse::<u16>().is_ok()) && !database.is_empty() && is_name(user));
-    let value =
-        word(input, start)?.filter(|it| is_entry && !it.text.starts_with('*') && !it.text.contains(":*"));
+    // A manual describes the fields, as in `hostname:*:*:dbuser:dbpass`.
+    let is_legend = |it: &str| fields[0] == "hostname" && (it.ends_with("pass") || it.ends_with("password"));
+    let value = word(input, start)?
+        .filter(|it| is_entry && !it.text.starts_with('*') && !it.text.contains(":*") && !is_legend(it.text));
     Ok(value.and_then(|it| password(input, &it)))
 }
 

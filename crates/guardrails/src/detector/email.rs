@@ -1,7 +1,7 @@
 //! Finds email addresses, also percent-encoded as in a URL.
 
 use super::commands::runs;
-use super::context::{ends_with_word, split_gap, split_run};
+use super::context::{ends_with_word, split_gap, split_run, strip_word};
 use super::scan::{Decided, Finder, Input, Match, is_spaced_letter};
 use std::ops::Range;
 
@@ -18,23 +18,19 @@ const FILE_ENDINGS: &[&str] = &[
 ];
 /// SSH names its algorithms like addresses at these.
 const SSH_DOMAINS: [&str; 2] = ["openssh.com", "libssh.org"];
+/// Most of those names have a hyphen. These have none.
+const SSH_EXTENSIONS: [&str; 7] = ["zlib", "keepalive", "statvfs", "fstatvfs", "hardlink", "fsync", "eow"];
 /// At these, `git` is a login even without a path, as in `ssh -T git@github.com`.
 const GIT_HOSTS: [&str; 4] = ["bitbucket.", "codeberg.", "git", "ssh."];
 /// No person has these mailboxes. Claude Code names one in every request.
 const NO_REPLY: [&str; 2] = ["noreply", "no-reply"];
 
 /// Templates have these for the reader to replace. The first is in every new catalogue of gettext.
-const STAND_INS: [&str; 9] = [
-    "LL@li.org",
-    "changeme@",
-    "youremail@",
-    "your-email@",
-    "your_email@",
-    "your.email@",
-    "yourname@",
-    "your-name@",
-    "your.name@",
-];
+const STAND_INS: [&str; 2] = ["LL@li.org", "changeme@"];
+/// So are these, as in `your.name@example.com`.
+const STAND_IN_MAILBOXES: &[&str] = &["your email", "your email address", "your name", "your username"];
+/// A mailing list takes commands at its name with one of these, as in `<list>-request@example.com`.
+const LIST_COMMANDS: [&str; 6] = ["request", "subscribe", "unsubscribe", "owner", "join", "leave"];
 
 pub(super) struct Email;
 
@@ -79,6 +75,10 @@ fn starts_address(input: Input<'_>, at: usize) -> Decided<bool> {
     if first == '%' {
         // An encoded letter such as `é`.
         return Ok(escape(input, at + 1)?.is_some_and(|(byte, _)| (0xc3..=0xdf).contains(&byte)));
+    }
+    // The prefix of a string literal, unlike the start of `o'brien`.
+    if matches!(first, 'b' | 'f' | 'r' | 'u') && input.byte(at + 1)? == b'\'' {
+        return Ok(false);
     }
     Ok(is_spaced_letter(first)
         && match input.behind(at, 6) {
@@ -139,25 +139,42 @@ fn is_mailbox(input: Input<'_>, local: Range<usize>, domain: Range<usize>) -> De
         || (before.ends_with(b":") && matches!(local, "pass" | "password"))
         || ends_with_word(split_run(before, |it| b" =".contains(&it)).0, &["ssh"])
         || follows_ssh_options(before)
+        // The prompt of a shell.
+        || (input.starts_with(end, " ~")? && (input.starts_with(end + 2, " $")? || input.starts_with(end + 2, "]")?))
         || (next == b':' && matches!(input.byte(end + 1)?, b'/' | b'~'));
     let is_repository = local == "git"
         && (matches!(next, b':' | b'/') || GIT_HOSTS.iter().any(|host| domain.starts_with(host)));
     // Python multiplies matrices with the sign.
     let is_code = domain.split_once('.').is_some_and(|(object, member)| {
         ["self", "np", "torch"].contains(&object) && !member.starts_with("edu") && member != "com"
-    }) || (SSH_DOMAINS.contains(&domain) && local.contains('-'));
+    }) || (SSH_DOMAINS.contains(&domain)
+        && (local.contains('-') || SSH_EXTENSIONS.contains(&local)));
     // In `f'@functools.wraps'`, a string starts with a decorator.
     let is_code = is_code || local.ends_with('\'');
-    // Archives of mailing lists also have the ids of messages in their URLs.
+    // Archives of mailing lists also have the ids of messages in their URLs, and calendars give events such ids.
+    let may_be_id = before.ends_with(b"/") || before.ends_with(b"UID:");
     let is_message_id =
         ends_with_word(split_gap(before).0, &["message id", "msgid", "in-reply-to", "content id", "cid"])
-            || (before.ends_with(b"/") && local.bytes().filter(u8::is_ascii_digit).count() > 13);
+            || (may_be_id && local.bytes().filter(u8::is_ascii_digit).count() > 13);
     Ok(!is_login
         && !is_stand_in
+        && !is_template(before, local)
         && !is_message_id
         && !is_repository
         && !is_code
         && !NO_REPLY.iter().any(|it| it.eq_ignore_ascii_case(local)))
+}
+
+/// Returns whether a local part is one that a program or the reader fills in.
+fn is_template(before: &[u8], local: &str) -> bool {
+    match before {
+        // In a list of addresses, the sign may be a separator.
+        [.., last, b'$'] if last.is_ascii_alphanumeric() => false,
+        [.., b'$'] => local.bytes().all(|it| it.is_ascii_alphabetic() || it == b'_'),
+        [.., b'%'] => local.len() == 1,
+        [.., b'>' | b'}', b'-'] => LIST_COMMANDS.iter().any(|it| it.eq_ignore_ascii_case(local)),
+        _ => strip_word(local.as_bytes(), STAND_IN_MAILBOXES).is_some_and(<[u8]>::is_empty),
+    }
 }
 
 /// Returns whether a text ends with a command such as `ssh -p 22 -v `, which has no argument but options so far.

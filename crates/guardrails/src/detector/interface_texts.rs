@@ -1,4 +1,5 @@
-//! Recognises what a web application assigns to the name `password` without it being one: translations and routes.
+//! Recognises what a web application assigns to the name `password` without it being one: translations, routes and
+//! colours.
 
 use super::context::has_word;
 use super::password_words::is_translated_in;
@@ -42,6 +43,11 @@ pub(super) fn is_route(value: &str) -> bool {
         || is_class()
         || value.contains("Controller@")
         || value.contains("Controller::")
+}
+
+/// Returns whether a value is a colour of CSS, such as `#db4437`.
+pub(super) fn is_colour(value: &str) -> bool {
+    value.strip_prefix('#').is_some_and(|it| it.len() == 6 && it.bytes().all(|it| it.is_ascii_hexdigit()))
 }
 
 /// Returns whether a value is text for people.

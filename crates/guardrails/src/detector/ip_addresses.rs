@@ -6,6 +6,8 @@ use core::net::{Ipv4Addr, Ipv6Addr};
 
 const VERSION_6_BYTES_MAX: usize = 45;
 const CONTEXT_BYTES: usize = 40;
+const DRAWING_BYTES: usize = 160;
+const DRAWING_FRACTIONS_MIN: usize = 8;
 /// After these, four numbers are no address.
 #[rustfmt::skip]
 const NUMBERING_WORDS: &[&str] = &[
@@ -77,7 +79,7 @@ fn is_numbering(input: Input<'_>, at: usize, end: usize, address: Ipv4Addr) -> D
             true
         }
         _ if address.is_private() || address.is_documentation() => false,
-        _ if is_drawing(line) => true,
+        _ if is_drawing(line) || ends_in_long_drawing(input.behind(at, DRAWING_BYTES)) => true,
         [8, 8, 8 | 4, 8 | 4] => false,
         // These are less than 1 % of all addresses.
         [0..=31, 0..=20, 0..=31, _] | [0..=31, 0..=20, _, 0] | [0..=2, 0..=39, ..] | [0..=9, _, 0..=3, _] => {
@@ -95,9 +97,24 @@ fn is_numbering(input: Input<'_>, at: usize, end: usize, address: Ipv4Addr) -> D
         && !input.starts_with(end, " port ")?)
 }
 
+fn is_drawing_byte(byte: u8) -> bool {
+    b"0123456789 ,.-achlmqstvz".contains(&byte.to_ascii_lowercase())
+}
+
+/// Returns whether a text ends with many fractions, some of them joined by a minus sign. A log separates all of them.
+fn ends_in_long_drawing(text: &[u8]) -> bool {
+    let path = split_run(text, is_drawing_byte).1;
+    let is_fraction = |number: &[u8]| memchr::memchr_iter(b'.', number).count() == 1;
+    let numbers = path.split(|it| !it.is_ascii_digit() && *it != b'.');
+    numbers.filter(|it| is_fraction(it)).count() >= DRAWING_FRACTIONS_MIN
+        && path
+            .split(|it| *it == b' ')
+            .any(|word| word.split(|it| *it == b'-').filter(|it| is_fraction(it)).count() > 1)
+}
+
 /// Returns whether a text is a part of an SVG path, where `4.25.5.75` is three numbers.
 fn is_drawing(text: &[u8]) -> bool {
-    text.iter().all(|it| b"0123456789 ,.-achlmqstvz".contains(&it.to_ascii_lowercase()))
+    text.iter().copied().all(is_drawing_byte)
         && text.windows(3).any(|it| {
             matches!(
                 it,

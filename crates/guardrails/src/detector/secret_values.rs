@@ -35,8 +35,23 @@ const TOKEN_BYTES_MIN: usize = 12;
 
 /// Returns whether a value stands in for a secret: `${NAME}`, `<password>`, `****`, a mask or a path.
 fn is_stand_in(value: &str) -> bool {
-    const STARTS: [&str; 11] =
-        ["&lt;", "'$", "./", "../", "~/", "arn:", "urn:", "your", "env:", "os.environ", "ENC["];
+    const STARTS: [&str; 15] = [
+        "&lt;",
+        "'$",
+        "'.$",
+        "\".$",
+        ".$_",
+        "$\\{",
+        "./",
+        "../",
+        "~/",
+        "arn:",
+        "urn:",
+        "your",
+        "env:",
+        "os.environ",
+        "ENC[",
+    ];
     const PARTS: [&str; 16] = [
         "{$", "' + ", "\" + ", "%{", "${", "$(", "{{", "#{", "{}", "%(", "://", "...", "…", "***", "xxxx",
         "XXXX",

@@ -133,7 +133,14 @@ const HARMLESS: &[&str] = &[
     "user:password@tcp(db)/shop npm:left-pad@1.3.0 actions/checkout@v4 nginx:1a2B3c@sha256:0123",
     "a.py:5432:    x = 1 arn:aws:s3:*:*:bucket:name2 hostname:port:database:username:password",
     "Language-Team: de <LL@li.org>, yourname@example.com; ssh -p 22 -v ann@host.example; <img src=cid:a1@b.example>",
+    "mail $USER@post.example, %s@mail.example, <em>list</em>-request@lists.example, Your_Email_Address@a.example",
+    "ann@web.example ~ $ ls\n[ann@web.example ~]$ zlib@openssh.com\nUID:20240224T100900Z-1262895527@cal.example",
+    "r'git@github.com:(.*)' IE11 log in works for ports\n# hostname:*:*:dbuser:dbpass",
+    "c4.17-2.08 6.35-1.88 3.25 2.54 5.65 6.54 8.58 2.3 5.45 2.88 6.74 1.62 3.65 2.9 5.8 4.24 46.94.72.6 1.45",
     // Code.
+    "colours={password:\"#1a73e8\"} ?vault_secret=shop%2Fprod\ndb_password: !vault |\n  x",
+    "set({\n  password: digest\n}) // username: 'admin', password: whatever\n",
+    r#"login($pass=null,$method=null,$new=false) $secret = "'.$secret.'"; "password": "$\{data.password}""#,
     "<input type=password id=dp2keypass2 a=b> show('phone1',33554432&flags); password=\"$args{db_password}\"",
     "x ? \"User+Pass\":2==o.ssh?\"a\":1; log(\"Password: Name:%s, x\")\nupdate_password: always\n",
     // Pairs.
@@ -215,6 +222,19 @@ fn a_phone_number_is_masked_after_its_name_in_other_languages() {
 #[test]
 fn translations_routes_and_look_alikes_are_left_alone() {
     check(&*RULES, HARMLESS);
+}
+
+#[test]
+fn values_beside_those_look_alikes_are_masked() {
+    check(
+        &*RULES,
+        &[
+            "u'«EMAIL ann@a.example»', «EMAIL o'brien@a.example», Ann$«EMAIL ann@a.example» ~ thanks",
+            "«EMAIL dev-request@lists.example» <li>-«EMAIL ann@a.example» UID:«EMAIL ann@a.example»",
+            "2024-01-02 0.1 0.2 0.3 0.4 0.5 0.6 0.7 0.8 0.9 «IP 46.94.72.6»",
+            "DB_PASSWORD=«PASSWORD #1a73e8»\npassword: «PASSWORD !swordfish»\nhostname:*:*:app:«PASSWORD hunter2»",
+        ],
+    );
 }
 
 #[test]
