@@ -24,6 +24,7 @@ mod named_numbers;
 mod national_ids;
 mod neighbours;
 mod pairs;
+mod password_first;
 mod password_words;
 mod patterns;
 mod phone_names;
@@ -109,6 +110,7 @@ fn secret_scanners() -> Vec<Box<dyn Scan>> {
         Box::new(assignments::Assignments::new()),
         Box::new(command_options::CommandOptions::new()),
         Box::new(connection_strings::Logins),
+        Box::new(password_first::PasswordFirst::new()),
         Box::new(ascii_cues),
         Box::new(other_cues),
     ]

@@ -76,6 +76,7 @@ const PAIRS: &[&str] = &[
 /// In these, a password must look like one.
 const SENTENCES: &[&str] = &[
     "My password is § and it fails.",
+    "§ is my password. I tried \"§\" as the password for the VPN (§ was my old password)",
     "my pwd is § or the pass was § or MY PASSWORD IS §",
     "The password for the staging database is §. I changed my password to §, but",
     "Log in as ann with password § or (my password: §, again) the password's §",
@@ -147,6 +148,7 @@ const HARMLESS: &[&str] = &[
     "- name: DB_PASSWORD\n  valueFrom: x\n- name: HOST\n  value: db01prod\n- name: DB_PASSWORD\n- value: abc123xy",
     r#"{"name": "DB_PASSWORD"}, {"value": "abc123xy"} {"name": "password", "value": "Contraseña"}"#,
     // Sentences.
+    "Keeper24 is my password manager. This is my password. Argon2id is the password hash. SHA256 is the password.",
     "My password is wrong! The password is 8-20 characters. The password is SHA-256 hashed.",
     "The password is base64 encoded, the password is `required`, the password length is 100000.",
     "Send the password to server01. Wrong password for user: admin01. The enclave is node01x.",
@@ -251,7 +253,7 @@ fn no_repeated_text_makes_a_detector_read_far_ahead() {
     #[rustfmt::skip]
     let units = [
         "mysql -p", " -p\"", "curl -u ", "htpasswd -b ", "echo ", "echo a|", "a:b", "a:b@", "a/", "*:*:", ":543",
-        "password is ", "password for ", "password ", "密码", "密码是“", "{value:", "- value: \"", "name: password ",
+        "hunter2 is my ", "a is my password ", "password is ", "password for ", "password ", "密码", "密码是“", "{value:", "- value: \"", "name: password ",
         "name=\"pwd\" a=", "IDENTIFIED BY ", "login a password ", "手机1234567",
     ];
     for unit in units {
