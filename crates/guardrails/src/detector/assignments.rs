@@ -4,7 +4,7 @@
 //! alone, so that a file is still valid when the value is replaced.
 
 use super::azure_keys::azure_key;
-use super::context::{ends_with_word, has_word, searcher, split_gap, split_run, strip_word};
+use super::context::{ends_with_word, exact_searcher, has_word, spellings, split_gap, split_run, strip_word};
 use super::interface_texts::{is_colour, is_route, is_translation};
 use super::literals::{VALUE_BYTES_MAX, blank, quoted, spaces};
 use super::scan::{Decided, Finder, Input, Match};
@@ -20,15 +20,16 @@ use std::ops::Range;
 pub(super) const SECRET: &str = "SECRET";
 const NAME_BYTES_MAX: usize = 64;
 const PASSWORD_BYTES: Range<usize> = 6..129;
-/// Every name has one of these within its last [`STEM_DISTANCE_BYTES`].
-const STEMS: [&str; 10] =
-    ["pass", "pwd", "secret", "token", "key", "auth", "bearer", "basic", "ig=", "gnature"];
+/// Every name has one of these, or one of [`EXACT_STEMS`], within its last [`STEM_DISTANCE_BYTES`].
+const STEMS: [&str; 8] = ["pass", "pwd", "secret", "token", "key", "auth", "bearer", "basic"];
+/// These count in this spelling alone, because the vector search slows down above 32 spellings.
+const EXACT_STEMS: [&str; 7] = ["ig=", "gnature", "GNATURE", "_PW", "_pw", "pw ", "pw:"];
 const STEM_DISTANCE_BYTES: usize = 16;
 /// The last letters of every name that [`Kind::of`] knows. They rule out most words with a stem cheaply.
 #[rustfmt::skip]
-const ENDINGS: [&[u8; 3]; 18] = [
+const ENDINGS: [&[u8; 3]; 20] = [
     b"key", b"ken", b"ord", b"swd", b"ase", b"ass", b"pwd", b"ret", b"uth", b"ion", b"ure", b"sig", b"rer",
-    b"sic", b"lue", b"rod", b"dev", b"ata",
+    b"sic", b"lue", b"rod", b"dev", b"ata", b"_pw", b" pw",
 ];
 /// In a connection string of libpq, one of these comes before the password.
 const LIBPQ_PARAMETERS: &[&str] = &["host", "hostaddr", "port", "dbname", "user", "sslmode"];
@@ -66,7 +67,8 @@ enum Kind {
 /// What stands between a name and its value.
 #[derive(Clone, Copy, PartialEq)]
 enum Operator {
-    /// `NAME=value`, as in environment files, flags, queries and connection strings.
+    /// `NAME=value`, as in environment files, flags, queries and connection strings, or a shell's
+    /// `${NAME:-value}`.
     Tight,
     /// `name = value`.
     Spaced,
@@ -94,7 +96,7 @@ pub(super) struct Assignments(AhoCorasick);
 
 impl Assignments {
     pub(super) fn new() -> Self {
-        Self(searcher(STEMS))
+        Self(exact_searcher(STEMS.into_iter().flat_map(spellings).chain(EXACT_STEMS.map(String::from))))
     }
 }
 
@@ -122,7 +124,7 @@ impl Finder for Assignments {
         let (before, name) = split_run(input.behind(at, NAME_BYTES_MAX), is_name_byte);
         let Some(kind) = Kind::of(before, name) else { return Ok(None) };
         // These spellings are too common in code to be cues.
-        if matches!(name, b"pass" | b"pwd" | b"passwd" | b"PASSWORD")
+        if matches!(name, b"pass" | b"pw" | b"pwd" | b"passwd" | b"PASSWORD")
             && before.strip_suffix(b" ").is_some_and(|it| ends_with_word(it, &["my", "the", "our"]))
             && let Some(found) = sentences::password_after(input, at - name.len()..at)?
         {
@@ -167,7 +169,11 @@ fn is_capitals(name: &[u8]) -> bool {
 
 impl Kind {
     fn of(before: &[u8], name: &[u8]) -> Option<Self> {
-        let name = split_gap(name).0;
+        let (name, number) = split_gap(name);
+        // Neural networks number their pointwise layers.
+        if !number.is_empty() && ends_with_word(name, &["pw"]) {
+            return None;
+        }
         let name = split_gap(strip_word(name, &["base", "value", "prod", "dev"]).unwrap_or(name)).0;
         let qualifier = |word| strip_word(name, &[word]).map(|head| split_gap(head).0);
         if let Some(head) = qualifier("key") {
@@ -184,12 +190,12 @@ impl Kind {
         Some(match name {
             _ if is(PASSWORD_NAMES) => Self::Password,
             // Tests pass, and so do compilers.
-            _ if is(&["pass", "pwd"])
+            _ if is(&["pass", "pwd", "pw"])
                 && (before.ends_with(b";") || (is_capitals(name) && name.len() > 4)) =>
             {
                 Self::Password
             }
-            _ if is(&["secret", "apikey", "secretkey", "pass", "pwd"]) => Self::Secret,
+            _ if is(&["secret", "apikey", "secretkey", "pass", "pwd", "pw"]) => Self::Secret,
             _ if is(&[
                 "authtoken",
                 "accesstoken",
@@ -223,6 +229,9 @@ fn operator(
         if let Some(start) = pairs::value_after(input, name_end)? {
             return Ok(Some((Operator::Pair, start)));
         }
+    }
+    if before.ends_with(b"${") && input.starts_with(name_end, ":-")? {
+        return Ok(Some((Operator::Tight, name_end + 2)));
     }
     let closed = input.run(name_end, 3, |byte| b"\\\"']".contains(&byte))?;
     let at = spaces(input, closed)?;
@@ -274,7 +283,9 @@ impl Assignment<'_> {
         let Some(value) = input.text.get(range.clone()).filter(|it| it.len() >= PASSWORD_BYTES.start) else {
             return Ok(None);
         };
-        let next = input.byte(range.end)?;
+        // A comment of YAML ends the line.
+        let has_comment = self.operator == Operator::Colon && input.starts_with(range.end, " # ")?;
+        let next = if has_comment && is_capitals(self.name) { b'\n' } else { input.byte(range.end)? };
         if value.len() == 40
             && ends_with_word(self.name, &["secret access key"])
             && value.bytes().all(|it| BASE64.contains(&it))
@@ -406,6 +417,7 @@ impl Assignment<'_> {
                     let name = end + 1 + usize::from(input.starts_with(end, ",$")?);
                     matches!(input.byte(input.run(name, 32, is_name_byte)?)?, b'=' | b':')
                 }
+                b'}' => self.before.ends_with(b"${"),
                 // The end of a link in Markdown.
                 b')' | b']' => matches!(input.byte(end + 1)?, b']' | b'('),
                 // Without a limit, a chain of assignments would be read again from each of its names.

@@ -85,6 +85,7 @@ const RULES: &[(&[&str], Place, &[&str])] = &[
     (&["-N", "-P"], Place::Value, &["ssh-keygen"]),
     (&["-pw"], Place::Value, &["plink", "pscp", "psftp", "putty"]),
     (&["-storepass", "-keypass", "-srcstorepass", "-deststorepass", "-destkeypass"], Place::Value, &[]),
+    (&["--requirepass", "--masterauth"], Place::Value, &["redis-server", "valkey-server", "keydb-server"]),
     (&["-u", "-U", "--user", "--proxy-user"], Place::AfterUser(':'), &["curl", "etcdctl"]),
     (&["-a", "--auth"], Place::AfterUser(':'), &["http", "https", "xh"]),
     (&["-A"], Place::AfterUser(':'), &["ab"]),

@@ -109,12 +109,16 @@ pub(super) fn is_named(input: Input<'_>, at: usize, names: &[&str]) -> bool {
 ///
 /// One that ignores case would not use vector instructions.
 pub(super) fn searcher<'a>(words: impl IntoIterator<Item = &'a str>) -> AhoCorasick {
-    let spellings = |word: &str| {
-        [word.to_owned(), word.to_ascii_uppercase(), word[..1].to_ascii_uppercase() + &word[1..]]
-    };
-    let spellings = words.into_iter().flat_map(spellings);
+    exact_searcher(words.into_iter().flat_map(spellings))
+}
+
+pub(super) fn spellings(word: &str) -> [String; 3] {
+    [word.to_owned(), word.to_ascii_uppercase(), word[..1].to_ascii_uppercase() + &word[1..]]
+}
+
+pub(super) fn exact_searcher(texts: impl IntoIterator<Item = String>) -> AhoCorasick {
     AhoCorasick::builder()
         .match_kind(MatchKind::LeftmostFirst)
-        .build(spellings)
+        .build(texts)
         .expect("the words are few and short")
 }

@@ -207,7 +207,7 @@ pub(super) fn is_generated_password(value: &str) -> bool {
 }
 
 /// Returns whether a word starts with the name of an algorithm or the like. Short names also occur by chance.
-fn is_technical(value: &str) -> bool {
+pub(super) fn is_technical(value: &str) -> bool {
     let first_word = value.split(|it: char| !it.is_ascii_alphabetic()).next().unwrap_or_default();
     let is_plain = count_numbers(value.as_bytes()) == 0 && !value.contains(['!', '@', '#', '$']);
     TECHNICAL_WORDS.iter().any(|it| it.eq_ignore_ascii_case(first_word))

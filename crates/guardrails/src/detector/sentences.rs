@@ -8,6 +8,7 @@ use super::literals::{blank, spaces};
 use super::scan::{Decided, Input, Match};
 use super::secret_values::{
     PASSWORD, has_all_kinds, is_description, is_evident_password, is_generated_password, is_password,
+    is_technical,
 };
 use std::ops::Range;
 
@@ -29,7 +30,7 @@ const COPULAS: &[&str] = &[
 const FILLERS: &[&str] = &[
     "now", "still", "just", "simply", "currently", "actually", "always", "should", "will", "has", "been", "set",
     "changed", "reset", "jetzt", "nun", "ahora", "actual", "agora", "atual", "actuel", "nu", "saya", "baru",
-    "mới", "الخاصة", "بي",
+    "nueva", "nova", "temporal", "temporária", "temporaire", "provisoire", "mới", "الخاصة", "بي",
 ];
 /// These begin the name of what the password is for.
 #[rustfmt::skip]
@@ -41,6 +42,12 @@ const PREPOSITIONS: &[&str] = &[
 const TARGETS: &[&str] =
     &["to", "as", "auf", "zu", "a", "por", "para", "en", "par", "in", "naar", "na", "на", "thành"];
 const CHANGES: &[&str] = &["set", "setting", "reset", "change", "changed", "changing", "update", "updated"];
+/// A program says these of a password, and people quote it.
+const VERDICTS: &[&str] = &["weak", "strong", "wrong", "compromised", "insecure"];
+/// These end a description such as "2FA-protected".
+const PARTICIPLES: [&str; 5] = ["-protected", "-encrypted", "-encoded", "-hashed", "-based"];
+/// These also mean "key" and "word", so a plain word in quotes may be just that.
+const AMBIGUOUS_NAMES: [&str; 2] = ["clave", "parola"];
 const QUOTES: [(char, char); 9] = [
     ('"', '"'),
     ('\'', '\''),
@@ -85,7 +92,9 @@ pub(super) fn password_after(input: Input<'_>, word: Range<usize>) -> Decided<Op
         }
         let Some((range, end)) = token(input, at)? else { return Ok(None) };
         let text = &input.text[range.clone()];
-        if link.admits(text, range.start > at) {
+        let is_ambiguous =
+            AMBIGUOUS_NAMES.iter().any(|it| it.eq_ignore_ascii_case(&input.text[word.clone()]));
+        if link.admits(text, range.start > at && !is_ambiguous) {
             return Ok(Some(Match::new(range, PASSWORD)));
         }
         let text = text.to_lowercase();
@@ -210,8 +219,22 @@ impl Link {
                 && value.bytes().all(|it| it.is_ascii_alphanumeric() || it == b' ')
                 && is_password(value)
                 && !is_description(value)
+                && !VERDICTS.contains(&value)
+                && !value.starts_with("too ")
+        };
+        // Elsewhere, `MyDog2Rex` reads as a description and `1990-Summer` as an amount.
+        let is_mixed = || {
+            (8..=64).contains(&value.len())
+                && has_all_kinds(value)
+                && value
+                    .trim_start_matches(|it: char| it.is_ascii_digit() || it == '-')
+                    .bytes()
+                    .all(|it| it.is_ascii_alphanumeric())
+                && !is_technical(value)
+                && is_password(value)
         };
         match self {
+            _ if PARTICIPLES.iter().any(|it| value.ends_with(it)) => false,
             Self::None => false,
             Self::Weak => has_all_kinds(value) && is_evident_password(value),
             Self::Adjacent => is_evident_password(value),
@@ -219,6 +242,7 @@ impl Link {
             Self::Copula => {
                 Self::Colon.admits(value, is_quoted)
                     || is_generated_password(value)
+                    || is_mixed()
                     || (is_quoted && is_words())
             }
         }

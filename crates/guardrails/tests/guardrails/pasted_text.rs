@@ -26,6 +26,8 @@ const COMMANDS: &[&str] = &[
     "http -a ann:§ api.example; lftp -u ann,§ host; smbclient //h/s -U 'CORP\\ann%§'",
     "tool login --password § --verbose\ntool --password=§\ntool --password §",
     "sshpass -p § ssh -p 2222 host",
+    "redis-server --requirepass § --masterauth §",
+    "DB_PW=§\nURL=db://a:${DB_PASSWORD:-§}@db\n  DB_PASSWORD: § # ours",
     "redis-cli -h cache -a § ping",
     "docker login -u ann -p § registry.example; az login -u ann -p §",
     "mongosh -u ann -p § --authenticationDatabase admin",
@@ -77,6 +79,7 @@ const PAIRS: &[&str] = &[
 const SENTENCES: &[&str] = &[
     "My password is § and it fails.",
     "§ is my password. I tried \"§\" as the password for the VPN (§ was my old password)",
+    "my pw is § and mi contraseña nueva es §",
     "my pwd is § or the pass was § or MY PASSWORD IS §",
     "The password for the staging database is §. I changed my password to §, but",
     "Log in as ann with password § or (my password: §, again) the password's §",
@@ -128,6 +131,7 @@ const HARMLESS: &[&str] = &[
     "echo $PW | sudo -S ls; echo hello123 | grep passwd; a row is identified by 'rowid2' here",
     "openssl req -keyout key.pem\nPASSWORD=`grep password a.cnf` Password: @PASSWORD@ --password=%{User-Password}",
     r#"'password' => 'App\Http\ResetPassword2', 'password' => 'yourdbpassword', '--password="' + @pw + '"'"#,
+    "A=${DB_PASSWORD:-} B=${DB_PASSWORD:-$OTHER} C=${DB_PASSWORD:?required} hashed_pw = hash(pw) CONV_PW1: 'blk.{n}.pw1'",
     // Addresses.
     "scheme://user[:password]@host 'userPassword' => 'urn:oid:2.5.4.35' if ($cell > 2147483647) -558 -375 718 1028",
     r##"<h4 class="title">43.13.2.1. Rollback</h4><a href="proxy.html#id-1.14.9.13"><a href="#ssh">Avsnitt 9.2.1.4"##,
@@ -148,6 +152,7 @@ const HARMLESS: &[&str] = &[
     "- name: DB_PASSWORD\n  valueFrom: x\n- name: HOST\n  value: db01prod\n- name: DB_PASSWORD\n- value: abc123xy",
     r#"{"name": "DB_PASSWORD"}, {"value": "abc123xy"} {"name": "password", "value": "Contraseña"}"#,
     // Sentences.
+    r#"The password is 2FA-protected. The password is "too short", my password is "weak". La clave es "nombre"."#,
     "Keeper24 is my password manager. This is my password. Argon2id is the password hash. SHA256 is the password.",
     "My password is wrong! The password is 8-20 characters. The password is SHA-256 hashed.",
     "The password is base64 encoded, the password is `required`, the password length is 100000.",
@@ -187,6 +192,7 @@ fn a_password_in_a_sentence_is_masked() {
         &*RULES,
         &[
             "my password is \"«PASSWORD swordfish»\", 密码是«PASSWORD 739104»。",
+            "my password is «PASSWORD MyDog2Rex» or the password was «PASSWORD 1990-Summer», user: ann pw: «SECRET hunter2»",
             "my password is «PASSWORD a8(Kd;2/x=Q», or the password was '«PASSWORD correct horse battery»'",
         ],
     );
