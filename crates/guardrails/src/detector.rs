@@ -34,6 +34,7 @@ pub(crate) mod scan;
 mod secret_values;
 mod secrets;
 mod sentences;
+mod stems;
 mod table;
 mod words;
 

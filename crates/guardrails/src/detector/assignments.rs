@@ -4,7 +4,7 @@
 //! alone, so that a file is still valid when the value is replaced.
 
 use super::azure_keys::azure_key;
-use super::context::{ends_with_word, exact_searcher, has_word, spellings, split_gap, split_run, strip_word};
+use super::context::{ends_with_word, has_word, spellings, split_gap, split_run, strip_word};
 use super::interface_texts::{is_colour, is_route, is_translation};
 use super::literals::{VALUE_BYTES_MAX, blank, quoted, spaces};
 use super::scan::{Decided, Finder, Input, Match};
@@ -13,8 +13,8 @@ use super::secret_values::{
     is_token,
 };
 use super::secrets::{AWS_KEY, prefixed_secret};
+use super::stems::Stems;
 use super::{pairs, sentences};
-use aho_corasick::AhoCorasick;
 use std::ops::Range;
 
 pub(super) const SECRET: &str = "SECRET";
@@ -92,11 +92,13 @@ struct Assignment<'a> {
     before: &'a [u8],
 }
 
-pub(super) struct Assignments(AhoCorasick);
+pub(super) struct Assignments(Stems);
 
 impl Assignments {
     pub(super) fn new() -> Self {
-        Self(exact_searcher(STEMS.into_iter().flat_map(spellings).chain(EXACT_STEMS.map(String::from))))
+        let stems: Vec<_> =
+            STEMS.into_iter().flat_map(spellings).chain(EXACT_STEMS.map(String::from)).collect();
+        Self(Stems::new(&stems))
     }
 }
 
@@ -104,7 +106,7 @@ impl Finder for Assignments {
     fn candidates(&self, text: &[u8], from: usize) -> Option<Range<usize>> {
         let mut start = from.saturating_sub(STEM_DISTANCE_BYTES);
         loop {
-            start += self.0.find(&text[start..])?.start();
+            start += self.0.find(&text[start..])?;
             let length = text[start..].iter().take(STEM_DISTANCE_BYTES).position(|it| !is_word_byte(*it));
             // A kubeconfig has `client-key-data`.
             let has_data = |end: usize| text[end..].starts_with(b"-data") && text.len() > end + 5;

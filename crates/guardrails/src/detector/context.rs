@@ -105,20 +105,18 @@ pub(super) fn is_named(input: Input<'_>, at: usize, names: &[&str]) -> bool {
     }
 }
 
-/// Returns a searcher for words in lower case, in capitals, and with a capital first.
-///
-/// One that ignores case would not use vector instructions.
-pub(super) fn searcher<'a>(words: impl IntoIterator<Item = &'a str>) -> AhoCorasick {
-    exact_searcher(words.into_iter().flat_map(spellings))
-}
-
+/// Returns a word in lower case, in capitals, and with a capital first.
 pub(super) fn spellings(word: &str) -> [String; 3] {
     [word.to_owned(), word.to_ascii_uppercase(), word[..1].to_ascii_uppercase() + &word[1..]]
 }
 
-pub(super) fn exact_searcher(texts: impl IntoIterator<Item = String>) -> AhoCorasick {
+/// Returns a searcher for the [`spellings`] of words.
+///
+/// One that ignores case would not use vector instructions.
+pub(super) fn searcher<'a>(words: impl IntoIterator<Item = &'a str>) -> AhoCorasick {
+    let spellings = words.into_iter().flat_map(spellings);
     AhoCorasick::builder()
         .match_kind(MatchKind::LeftmostFirst)
-        .build(texts)
+        .build(spellings)
         .expect("the words are few and short")
 }
