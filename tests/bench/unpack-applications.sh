@@ -6,9 +6,9 @@ set -euo pipefail
 download=$(mktemp -d)
 trap 'rm -rf "$download"' EXIT
 
-grep -v '^#' "$1" | while read -r registry package; do
+grep -v '^#' "$1" | while read -r part registry package; do
   name=$(sed -E 's/^@//; s/[=@].*//; s#/#-#' <<<"$package")
-  folder="$2/$registry/$name"
+  folder="$2/$part/$registry/$name"
   mkdir -p "$folder"
   case $registry in
     debian)

@@ -1,4 +1,4 @@
-//! The source files of this project's pinned dependencies and of the held-out applications, by package.
+//! The source files of this project's pinned dependencies and of some applications, by package.
 
 use anyhow::{Context, Result};
 use ring::digest::{SHA256, digest};

@@ -12,8 +12,10 @@ use std::path::{Path, PathBuf};
 
 const TRUE_FINDINGS: &str = include_str!("true_findings.txt");
 const BYTES_PER_FALSE_FINDING_MIN: usize = 10_000_000;
-/// The measured number, which must not grow. The goal of three per 10 MB would be 20.
-const APPLICATION_FALSE_FINDINGS_MAX: usize = 30;
+/// The measured number, which must not grow. The goal of three per 10 MB would be 19.
+const APPLICATION_FALSE_FINDINGS_MAX: usize = 49;
+/// Two are example addresses that stand for any, and one is a name of reverse DNS.
+const TUNED_APPLICATION_FALSE_FINDINGS_MAX: usize = 3;
 /// Most of these are malformed addresses in the tests of URL parsers. Their number must not grow.
 const TUNED_FALSE_FINDINGS_MAX: usize = 60;
 /// Detectors that find nothing must not pass.
@@ -46,11 +48,15 @@ pub(super) fn measure() -> Result<()> {
         let name = format!("held-out/{name}");
         held_out.add(&mut finder, &name, &second, &true_findings(&name)?);
     }
-    let mut unseen = Tally::default();
-    for (name, texts) in applications(&repository.join(".applications"))? {
-        let name = format!("application/{name}");
-        unseen.add(&mut finder, &name, &texts, &true_findings(&name)?);
-    }
+    let mut tally_applications = |part: &str| {
+        let mut tally = Tally::default();
+        for (name, texts) in applications(&repository.join(".applications").join(part))? {
+            let name = format!("application/{name}");
+            tally.add(&mut finder, &name, &texts, &true_findings(&name)?);
+        }
+        anyhow::Ok(tally)
+    };
+    let (unseen, seen) = (tally_applications("held-out")?, tally_applications("tuned")?);
     for log in logs(LOG_SEED, LOG_BYTES) {
         let log = log?;
         generated.add(
@@ -62,6 +68,7 @@ pub(super) fn measure() -> Result<()> {
     }
     let parts = [
         ("applications, held out", APPLICATION_FALSE_FINDINGS_MAX, unseen),
+        ("applications, tuned on", TUNED_APPLICATION_FALSE_FINDINGS_MAX, seen),
         ("sources, held out", held_out.n_bytes / BYTES_PER_FALSE_FINDING_MIN, held_out),
         ("sources, tuned on", TUNED_FALSE_FINDINGS_MAX, tuned),
         ("generated logs", generated.n_bytes / BYTES_PER_FALSE_FINDING_MIN, generated),
