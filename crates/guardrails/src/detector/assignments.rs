@@ -479,7 +479,7 @@ impl Assignment<'_> {
         is_plausible && PASSWORD_BYTES.contains(&value.len()) && is_password(value)
     }
 
-    /// Returns whether a word after a colon is a tag of YAML, such as `!vault`, or a variable in an object literal.
+    /// Returns whether a word after a colon is a YAML tag, such as `!vault`, or a variable in an object.
     fn is_syntax(&self, input: Input<'_>, value: &Range<usize>) -> Decided<bool> {
         let is_word = |it: &[u8]| self.operator == Operator::Colon && it.iter().all(u8::is_ascii_alphabetic);
         Ok(match &input.text.as_bytes()[value.clone()] {

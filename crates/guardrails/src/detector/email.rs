@@ -140,7 +140,8 @@ fn is_mailbox(input: Input<'_>, local: Range<usize>, domain: Range<usize>) -> De
         || ends_with_word(split_run(before, |it| b" =".contains(&it)).0, &["ssh"])
         || follows_ssh_options(before)
         // The prompt of a shell.
-        || (input.starts_with(end, " ~")? && (input.starts_with(end + 2, " $")? || input.starts_with(end + 2, "]")?))
+        || input.starts_with(end, " ~ $")?
+        || input.starts_with(end, " ~]")?
         || (next == b':' && matches!(input.byte(end + 1)?, b'/' | b'~'));
     let is_repository = local == "git"
         && (matches!(next, b':' | b'/') || GIT_HOSTS.iter().any(|host| domain.starts_with(host)));
@@ -151,7 +152,7 @@ fn is_mailbox(input: Input<'_>, local: Range<usize>, domain: Range<usize>) -> De
         && (local.contains('-') || SSH_EXTENSIONS.contains(&local)));
     // In `f'@functools.wraps'`, a string starts with a decorator.
     let is_code = is_code || local.ends_with('\'');
-    // Archives of mailing lists also have the ids of messages in their URLs, and calendars give events such ids.
+    // Such ids are also in the URLs of mail archives, and in the events of calendars.
     let may_be_id = before.ends_with(b"/") || before.ends_with(b"UID:");
     let is_message_id =
         ends_with_word(split_gap(before).0, &["message id", "msgid", "in-reply-to", "content id", "cid"])

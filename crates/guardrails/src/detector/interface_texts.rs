@@ -1,5 +1,5 @@
-//! Recognises what a web application assigns to the name `password` without it being one: translations, routes and
-//! colours.
+//! Recognises what a web application assigns to the name `password` without it being one: translations,
+//! routes and colours.
 
 use super::context::has_word;
 use super::password_words::is_translated_in;

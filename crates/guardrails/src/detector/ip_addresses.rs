@@ -101,7 +101,7 @@ fn is_drawing_byte(byte: u8) -> bool {
     b"0123456789 ,.-achlmqstvz".contains(&byte.to_ascii_lowercase())
 }
 
-/// Returns whether a text ends with many fractions, some of them joined by a minus sign. A log separates all of them.
+/// Returns whether a text ends with many fractions, some of them joined by a minus sign, unlike a log's.
 fn ends_in_long_drawing(text: &[u8]) -> bool {
     let path = split_run(text, is_drawing_byte).1;
     let is_fraction = |number: &[u8]| memchr::memchr_iter(b'.', number).count() == 1;

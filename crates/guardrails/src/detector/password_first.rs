@@ -1,7 +1,7 @@
 //! Finds a password that comes before its name in an English sentence, as in "hunter2 is my password".
 //!
-//! A match is tested at the start of a word, so a stream is held back for that word. It is held for longer only if
-//! the word looks like a password.
+//! A match is tested at the start of a word, so a stream is held back for that word. It is held for longer
+//! only if the word looks like a password.
 
 use super::context::split_run;
 use super::scan::{Decided, Finder, Input, Match};
