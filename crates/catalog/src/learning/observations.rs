@@ -52,6 +52,30 @@ pub enum Measure {
     Billed,
 }
 
+impl Measure {
+    /// In the order of the variants.
+    const ALL: [Self; 18] = [
+        Self::ServedOutput,
+        Self::SampledOutput,
+        Self::SampledPrompt,
+        Self::CacheReads,
+        Self::CacheWrites,
+        Self::LoopSteps,
+        Self::LoopRepeats,
+        Self::LoopAdditions,
+        Self::Returns,
+        Self::Openings,
+        Self::Unfamiliar,
+        Self::NoSaving,
+        Self::Unsampled,
+        Self::WithoutUsage,
+        Self::Paced,
+        Self::EstimatedSaving,
+        Self::Predicted,
+        Self::Billed,
+    ];
+}
+
 /// A total, and the count that it is divided by.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sum {
@@ -63,29 +87,45 @@ pub struct Sum {
 
 /// The sums of one target or group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Sums(BTreeMap<Measure, Sum>);
+#[serde(from = "BTreeMap<Measure, Sum>", into = "BTreeMap<Measure, Sum>")]
+pub struct Sums([Sum; Measure::ALL.len()]);
 
 impl Sums {
     /// Returns a sum, which is zero if nothing was added to it.
     #[must_use]
-    pub fn get(&self, measure: Measure) -> Sum {
-        self.0.get(&measure).copied().unwrap_or_default()
+    pub const fn get(&self, measure: Measure) -> Sum {
+        self.0[measure as usize]
     }
 
     /// Adds to a sum.
-    pub fn add(&mut self, measure: Measure, total: i64, count: i64) {
-        let sum = self.0.entry(measure).or_default();
+    pub const fn add(&mut self, measure: Measure, total: i64, count: i64) {
+        let sum = &mut self.0[measure as usize];
         *sum = Sum { total: sum.total.saturating_add(total), count: sum.count.saturating_add(count) };
     }
 
     fn halve(&mut self, is_meant: impl Fn(Measure, Sum) -> bool) {
-        for (_, sum) in self.0.iter_mut().filter(|(measure, sum)| is_meant(**measure, **sum)) {
+        for (_, sum) in Measure::ALL.into_iter().zip(&mut self.0).filter(|(it, sum)| is_meant(*it, **sum)) {
             *sum = Sum { total: sum.total / 2, count: sum.count / 2 };
         }
     }
 
     fn merge(&mut self, more: &Self) {
-        more.0.iter().for_each(|(measure, sum)| self.add(*measure, sum.total, sum.count));
+        Measure::ALL
+            .into_iter()
+            .zip(more.0)
+            .for_each(|(measure, sum)| self.add(measure, sum.total, sum.count));
+    }
+}
+
+impl From<BTreeMap<Measure, Sum>> for Sums {
+    fn from(stored: BTreeMap<Measure, Sum>) -> Self {
+        Self(Measure::ALL.map(|measure| stored.get(&measure).copied().unwrap_or_default()))
+    }
+}
+
+impl From<Sums> for BTreeMap<Measure, Sum> {
+    fn from(sums: Sums) -> Self {
+        Measure::ALL.into_iter().zip(sums.0).filter(|(_, sum)| *sum != Sum::default()).collect()
     }
 }
 
@@ -121,7 +161,7 @@ impl Observations {
     pub(super) fn fade(&mut self) {
         use Measure::{NoSaving, Openings, SampledOutput, SampledPrompt, Unfamiliar, Unsampled};
         if self.route.get(Openings).total >= COMPARED_CONVERSATIONS {
-            self.route.0.remove(&Openings);
+            self.route.0[Openings as usize] = Sum::default();
             self.route.halve(|measure, _| !matches!(measure, NoSaving | Unfamiliar | Unsampled));
             self.control.values_mut().chain([&mut self.routed]).for_each(|sums| sums.halve(|_, _| true));
         }

@@ -96,7 +96,7 @@ impl Route {
     ) -> (Step, f64, f64) {
         let costs = CostModel { prices: &self.prices.each_ref(), best: BEST, observed: &self.observed };
         let rng = SeededRng::of_request(self.rng.draw());
-        let step = Step::take(&costs, earlier, turn, || self.draw.group(&costs, rng));
+        let step = Step::take(&costs, earlier, turn, || self.draw.group(&costs, 0, rng));
         let (target, is_long) = (step.progress.target, turn.tokens >= 1_024);
         let read = std::mem::replace(&mut cached[target], if is_long { turn.tokens } else { 0 });
         let usage = BillableUsage::default()

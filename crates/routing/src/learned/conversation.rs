@@ -13,12 +13,16 @@ use super::saving::{CONTROL_GROUPS, Comparison};
 use crate::SeededRng;
 use quorate_catalog::internal::{Measure, Sums};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Mutex, PoisonError};
 
 /// The percentage of the conversations that the router would move, and that stay at the best target instead.
 const CONTROL_PERCENT: u8 = 5;
 /// None of a route's first conversations is held back, so that a new user sees what the router does.
 const TRIAL_CONVERSATIONS: i64 = 50;
+/// The most routes whose trials a node counts.
+const TRIALS_MAX: usize = 1_000;
 /// After this many uses, a preamble is taken to be in the cache of every target.
 const BUSY_USES: u8 = 32;
 
@@ -33,21 +37,34 @@ pub enum Group {
     Control(u8),
 }
 
-/// Deals conversations to the control groups in turn, so that those fill evenly.
+/// Draws the groups of a node's conversations.
 #[derive(Default)]
-pub struct ControlDraw(AtomicU64);
+pub struct ControlDraw {
+    /// Deals the control conversations to their groups in turn, so that those fill evenly.
+    n_control: AtomicU64,
+    /// The trial conversations by route, because a burst of them must not wait for the cluster's count.
+    trials: Mutex<BTreeMap<u64, i64>>,
+}
 
 impl ControlDraw {
-    /// Returns the group of a conversation that the router is about to move.
-    pub fn group(&self, costs: &CostModel<'_>, mut rng: SeededRng) -> Group {
+    /// Returns the group of a conversation that the router is about to move. `route` identifies its route and epoch.
+    pub fn group(&self, costs: &CostModel<'_>, route: u64, mut rng: SeededRng) -> Group {
         let count = |sums: &Sums| sums.get(Measure::Predicted).count;
         if count(&costs.observed.route) + count(&costs.observed.routed) < TRIAL_CONVERSATIONS {
-            return Group::Trial;
+            let mut trials = self.trials.lock().unwrap_or_else(PoisonError::into_inner);
+            if trials.len() > TRIALS_MAX {
+                trials.clear();
+            }
+            let n_own = trials.entry(route).or_default();
+            *n_own += 1;
+            if *n_own <= TRIAL_CONVERSATIONS {
+                return Group::Trial;
+            }
         }
         if !rng.sample_percent(CONTROL_PERCENT) {
             return Group::Routed;
         }
-        Group::Control((self.0.fetch_add(1, Relaxed) % u64::from(CONTROL_GROUPS)) as u8)
+        Group::Control((self.n_control.fetch_add(1, Relaxed) % u64::from(CONTROL_GROUPS)) as u8)
     }
 }
 

@@ -44,5 +44,5 @@ pub(super) fn correction(state: &RouteLearning, target: usize, columns: &Columns
         let mean = own.iter().map(|rating| rating.score.get()).sum::<f64>() / own.len() as f64;
         rated.extend(own.iter().map(|it| (columns.select(&it.prompt), WEIGHT * (mean - it.score.get()))));
     }
-    solve(&rated.iter().map(|(prompt, loss)| (Row::of(prompt), *loss)).collect::<Vec<_>>(), columns)
+    solve(&rated.iter().map(|(prompt, loss)| (Row::of(prompt), *loss)).collect::<Vec<_>>())
 }

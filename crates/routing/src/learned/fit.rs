@@ -197,7 +197,10 @@ impl<'a> Training<'a> {
 
     /// Fits one set of weights for each fold, and returns their mean. Adds the predictions to the cases.
     fn predictor(&self, target: usize, saving: f64, cases: &mut [Case]) -> Predictor {
-        let columns = Columns::of(self.state.examples.iter().map(|example| &example.prompt));
+        let losses: Vec<_> = cases.iter().map(|case| case.scores[self.best] - case.scores[target]).collect();
+        let columns = Columns::of(&Vec::from_iter(
+            self.state.examples.iter().map(|it| &it.prompt).zip(losses.iter().copied()),
+        ));
         let prompts: Vec<_> =
             self.state.examples.iter().map(|example| columns.select(&example.prompt)).collect();
         let rows: Vec<_> = prompts.iter().map(Row::of).collect();
@@ -206,8 +209,8 @@ impl<'a> Training<'a> {
         for fold in 0..FOLDS {
             let (held_out, seen): (Vec<_>, Vec<_>) =
                 (0..rows.len()).partition(|at| mix(cases[*at].group as u64) % FOLDS == fold);
-            let with_loss = |at: usize| (rows[at], cases[at].scores[self.best] - cases[at].scores[target]);
-            let weights = solve(&seen.into_iter().map(with_loss).collect::<Vec<_>>(), &columns);
+            let with_loss = |at: usize| (rows[at], losses[at]);
+            let weights = solve(&seen.into_iter().map(with_loss).collect::<Vec<_>>());
             for at in held_out {
                 cases[at].held_out_losses.push(rows[at].predict(&weights) + rows[at].predict(&correction));
             }

@@ -6,11 +6,10 @@ use quorate_catalog::learning::PromptFeatures;
 /// The number of weights: first those of the words, then those of the lengths.
 pub(super) const WIDTH: usize = BUCKETS + LENGTH_FEATURES;
 const PENALTY: f64 = 15.0;
-/// An instruction gets a weight if at least this many examples have it, and at most this percentage of them.
-const INSTRUCTION_MIN: usize = 5;
-const SHARED_PERCENT: usize = 90;
-/// The logarithm of the number of examples for each that has a word, at which the word's scale is one.
-const TYPICAL_RARITY: f64 = 3.0;
+/// An instruction gets a weight if this many examples have it and as many lack it, and if their losses differ by
+/// this many standard errors.
+const INSTRUCTION_MIN: f64 = 10.0;
+const INSTRUCTION_Z: f64 = 4.0;
 const STEPS_MAX: usize = 40;
 /// The solver stops when the squared residual has shrunk to this share.
 const RESIDUAL_SHARE: f64 = 1e-8;
@@ -45,33 +44,33 @@ impl<'a> Row<'a> {
     }
 }
 
-/// The scale of each column. A smaller one holds a weight closer to zero, and a column without any has no weight.
+/// The buckets that get a weight: all words of questions, and some instructions.
 ///
-/// A question's word counts for less the more examples have it, so text that all share counts for nothing. An
-/// instruction counts if it tells some examples from the others.
-pub(super) struct Columns(Vec<f64>);
+/// An instruction counts only if it clearly matters. Today's date may be in all current requests and in few examples, so
+/// a chance weight would shift every prediction, and the calibration would not notice.
+pub(super) struct Columns(Vec<bool>);
 
 impl Columns {
-    pub(super) fn of<'a>(prompts: impl ExactSizeIterator<Item = &'a PromptFeatures>) -> Self {
-        let (n_prompts, mut counts) = (prompts.len(), vec![0; BUCKETS]);
-        prompts.flat_map(by_range).flatten().for_each(|bucket| counts[usize::from(*bucket)] += 1);
-        let scale = |(bucket, count): (usize, usize)| {
-            if QUESTION.contains(&bucket) {
-                return (((n_prompts + 1) as f64 / (count + 1) as f64).ln() / TYPICAL_RARITY).sqrt();
+    /// Takes each example's prompt and loss.
+    pub(super) fn of(examples: &[(&PromptFeatures, f64)]) -> Self {
+        let (n_all, mut sums) = (examples.len() as f64, vec![(0.0, 0.0); BUCKETS]);
+        let mean = examples.iter().map(|(_, loss)| loss).sum::<f64>() / n_all;
+        let variance = examples.iter().map(|(_, loss)| (loss - mean).powi(2)).sum::<f64>() / n_all;
+        for (prompt, loss) in examples {
+            for bucket in by_range(prompt).into_iter().flatten() {
+                let (count, excess) = &mut sums[usize::from(*bucket)];
+                (*count, *excess) = (*count + 1.0, *excess + loss - mean);
             }
-            f64::from((INSTRUCTION_MIN..=n_prompts * SHARED_PERCENT / 100).contains(&count))
+        }
+        let matters = |(count, excess): (f64, f64)| {
+            let error = (variance * count * (1.0 - count / n_all)).sqrt();
+            count.min(n_all - count) >= INSTRUCTION_MIN && excess.abs() > INSTRUCTION_Z * error
         };
-        Self(counts.into_iter().enumerate().map(scale).chain([1.0; LENGTH_FEATURES]).collect())
+        Self((0..BUCKETS).map(|bucket| QUESTION.contains(&bucket) || matters(sums[bucket])).collect())
     }
 
-    /// Returns whether a bucket is a word of questions, or an instruction that counts.
     pub(super) fn has(&self, bucket: usize) -> bool {
-        QUESTION.contains(&bucket) || bucket < BUCKETS && self.0[bucket] > 0.0
-    }
-
-    fn scaled(&self, mut values: Vec<f64>) -> Vec<f64> {
-        values.iter_mut().zip(&self.0).for_each(|(value, scale)| *value *= scale);
-        values
+        self.0.get(bucket) == Some(&true)
     }
 
     /// Returns a prompt without its other buckets.
@@ -82,20 +81,17 @@ impl Columns {
 }
 
 /// Returns the weights that best predict each row's value.
-pub(super) fn solve(rows: &[(Row<'_>, f64)], columns: &Columns) -> Vec<f64> {
+pub(super) fn solve(rows: &[(Row<'_>, f64)]) -> Vec<f64> {
     let (mut weights, mut residual) = (vec![0.0; WIDTH], vec![0.0; WIDTH]);
     rows.iter().for_each(|(row, value)| row.add_to(&mut residual, *value));
-    let mut residual = columns.scaled(residual);
     let (mut direction, mut error) = (residual.clone(), dot(&residual, &residual));
     let error_max = error * RESIDUAL_SHARE;
     for _ in 0..STEPS_MAX {
         if error <= error_max {
             break;
         }
-        let (scaled, mut image) = (columns.scaled(direction.clone()), vec![0.0; WIDTH]);
-        rows.iter().for_each(|(row, _)| row.add_to(&mut image, row.predict(&scaled)));
-        let mut image = columns.scaled(image);
-        add_scaled(&mut image, &direction, PENALTY);
+        let mut image: Vec<_> = direction.iter().map(|value| value * PENALTY).collect();
+        rows.iter().for_each(|(row, _)| row.add_to(&mut image, row.predict(&direction)));
         let step = error / dot(&direction, &image);
         add_scaled(&mut weights, &direction, step);
         add_scaled(&mut residual, &image, -step);
@@ -105,7 +101,7 @@ pub(super) fn solve(rows: &[(Row<'_>, f64)], columns: &Columns) -> Vec<f64> {
             .zip(&residual)
             .for_each(|(value, left)| *value = left + *value * error / previous);
     }
-    columns.scaled(weights)
+    weights
 }
 
 pub(super) fn add_scaled(sum: &mut [f64], more: &[f64], factor: f64) {

@@ -75,13 +75,14 @@ impl<'a> Comparison<'a> {
             groups().map(|group| without(group).powi(2)).sum::<f64>() * (n_groups - 1.0) / n_groups;
         // The routed conversations' own costs at the best target would have varied too.
         let error = T * (variance * routed_predicted * (routed_predicted + predicted)).sqrt();
-        // The estimate for the first conversations, which were not compared, is taken to be as far off.
+        // The estimate for the first conversations, which were not compared, may be as far off, or not at all.
         let scale =
             self.conversations()[0] as f64 / self.0.routed.get(Measure::Predicted).count.max(1) as f64;
         let missed = ratio * routed_predicted
             - routed_billed
             - self.0.routed.get(Measure::EstimatedSaving).total as f64;
         let saving = self.estimate() as f64 + scale * missed;
-        Some(Interval { low: saving - scale * error, high: saving + scale * error })
+        let error = scale * error + (scale - 1.0) * missed.abs();
+        Some(Interval { low: saving - error, high: saving + error })
     }
 }

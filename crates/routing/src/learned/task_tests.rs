@@ -195,12 +195,19 @@ fn one_client_makes_its_prompts_familiar_only_for_itself() {
 }
 
 #[test]
-fn instructions_count_unless_nearly_all_examples_have_them() {
+fn instructions_count_only_if_they_tell_hard_tasks_from_easy_ones() {
     let (mut node, mut route, mut rng) = (Node::default(), Route::default(), SeededRng::of_request(0));
     let mut read =
         |task: &str| node.read(&format!("{}\n{task}", RULES.repeat(9)), &[&words(&mut rng, b'x', 20)]);
     for at in 0..400 {
-        let (prompt, scores) = (read(["Prove it.", "Greet them."][at % 2]).prompt, [(at % 2) as f64, 1.0]);
+        let (prompt, scores) = (
+            read(
+                &[["Prove it.", "Greet them."][at % 2], ["\nIt is Friday.", "\nIt is Sunday."][at / 360]]
+                    .concat(),
+            )
+            .prompt,
+            [(at % 2) as f64, 1.0],
+        );
         let example = Example {
             prompt,
             scores: scores.map(Fixed::new).into(),
@@ -211,18 +218,18 @@ fn instructions_count_unless_nearly_all_examples_have_them() {
         route.state.examples.push(Arc::new(example));
     }
     route.fit();
-    let ((router, coverage), easy) = (route.fitted.unwrap(), read("Greet them."));
+    let ((router, coverage), easy) = (route.fitted.unwrap(), read("Greet them.\nIt is Sunday."));
     let choices = [
         read("Prove it."),
         easy.clone(),
-        read("Greet them.\nToday is Monday."),
+        read("Greet them.\nIt is Monday."),
         read(&words(&mut SeededRng::of_request(1), b'y', 30)),
     ];
     assert_eq!(
         choices.map(|it| Some(judge_task(&router, Some(&coverage), &it, 1)?.choice(0.95))),
         [Some(1), Some(0), Some(0), None]
     );
-    let shared = by_range(&read("").prompt)[1].to_vec();
+    let shared = by_range(&read("It is Sunday.").prompt)[1].to_vec();
     let without = PromptFeatures {
         words: easy.prompt.words.iter().copied().filter(|it| !shared.contains(it)).collect(),
         ..easy.prompt

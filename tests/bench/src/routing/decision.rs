@@ -9,7 +9,7 @@ use quorate_catalog::learning::Router;
 use quorate_dialect::chat::ChatRequest;
 use quorate_dialect::content::Conversation;
 use quorate_dialect::{ClientApi, UrlParams};
-use quorate_routing::internal::{CostModel, Group, Step, Task, Templates, Turn, judge_task};
+use quorate_routing::internal::{CostModel, Group, Progress, Step, Task, Templates, Turn, judge_task};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::hint::black_box;
 
@@ -29,7 +29,7 @@ pub(super) fn micros(fitted: &(Router, Coverage), api: ClientApi, body: &str) ->
     Ok(median((0..RUNS).map(run).collect::<Result<Vec<_>>>()?))
 }
 
-/// Follows the gateway's `decide`, for a new conversation that the cheap target is good enough for.
+/// Follows the gateway's `decide`, for a question or a known tool loop that the cheap target is good enough for.
 fn decide(
     (router, coverage): &(Router, Coverage),
     (templates, number): (&Templates, u64),
@@ -39,17 +39,15 @@ fn decide(
     let turns = Conversation::of(request);
     let opening = turns.opening();
     black_box(BuildHasherDefault::<DefaultHasher>::default().hash_one((opening.system, opening.questions)));
-    black_box((
-        turns.ends_with_tool_result(),
-        turns.preamble(),
-        turns.instructions(),
-        turns.last_questions(),
-    ));
+    let (good_enough, has_tools) =
+        ([1 - STRONG].into_iter().collect(), black_box(turns.instructions())[0] != b"null");
+    let turn = Turn { tokens: 2_000, has_tools, is_tool_step: turns.ends_with_tool_result(), good_enough };
+    if turn.is_tool_step {
+        return Some(Step::take(costs, Some(Progress::default()), turn, || Group::Routed));
+    }
+    black_box((turns.preamble(), turns.last_questions()));
     let task = Task::read((templates, 0), (Some(number), true), turns.system_texts(), turns.user_texts())?;
     let verdict = judge_task(router, Some(coverage), &task, 0);
     black_box(verdict.map(|it| it.good_enough(FLOOR)));
-    let (tokens, good_enough) = (task.prompt.bytes.into(), [1 - STRONG].into_iter().collect());
-    let turn =
-        Turn { tokens, has_tools: turns.instructions()[0] != b"null", is_tool_step: false, good_enough };
     Some(Step::take(costs, None, turn, || Group::Routed))
 }

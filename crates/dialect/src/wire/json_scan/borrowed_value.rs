@@ -129,7 +129,7 @@ impl<'a> Node<'a> {
             if let Some(items) = unread.take()
                 && let Some(item) = self.object_ending(items)
             {
-                let before = items.trim_ascii_end().strip_suffix(item.raw)?.trim_ascii_end();
+                let before = items[..item.span(items.as_bytes()).start].trim_ascii_end();
                 (unread, n_read) = (before.strip_suffix(','), n_read + 1);
                 rest = unread.is_none().then(Vec::new);
                 return Some(item);

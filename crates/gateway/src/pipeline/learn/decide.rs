@@ -71,8 +71,14 @@ pub(super) fn decide(
     let mut step = route.with_costs(|costs| {
         // The seed differs from those of load balancing, shadow traffic and samples.
         let rng = SeededRng::of_request(!exchange.number ^ services.node.replica.boot().get());
-        let draw =
-            || if route.policy().shadow { Group::Trial } else { services.learner.control.group(costs, rng) };
+        let is_compared = route.reads_tasks && !route.policy().shadow;
+        let draw = || {
+            if is_compared {
+                services.learner.control.group(costs, hint_key(&route.id), rng)
+            } else {
+                Group::Trial
+            }
+        };
         Step::take(costs, history.earlier, turn, draw)
     });
     step.progress.marks = history.marks;
