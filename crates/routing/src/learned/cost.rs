@@ -19,6 +19,8 @@ const PRIOR_RETURNS: f64 = 20.0;
 const SAMPLES_MIN: i64 = 20;
 /// Served responses overrule the samples if they are longer by this factor.
 const LARGE_CHANGE: f64 = 1.5;
+/// The means of tool loops are rough, and lag behind the loops that still run.
+const LOOP_MARGIN: f64 = 1.15;
 /// A target that reports no usage is assumed to write this many times as much as the best one.
 const UNKNOWN_OUTPUT_RATIO: f64 = 4.0;
 
@@ -94,7 +96,8 @@ impl CostModel<'_> {
             return 0.0;
         }
         let seen = question_tokens.max(repeats / steps);
-        steps * self.of_request(target, Prompt { tokens: seen + additions / steps, seen })
+        let margin = if target == self.best { 1.0 } else { LOOP_MARGIN };
+        margin * steps * self.of_request(target, Prompt { tokens: seen + additions / steps, seen })
     }
 
     /// Returns what the best target will probably charge later for a prompt that it does not see now.

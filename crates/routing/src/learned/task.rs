@@ -11,7 +11,7 @@ const FOLLOW_UP_BYTES_MAX: usize = 64;
 /// One up to this length, such as "Yes, go ahead.", is no task of its own unless the router knows it as one.
 const REMARK_BYTES_MAX: usize = 32;
 /// The search for the task ends after this many texts of the user, or this many bytes of them.
-const TEXTS_MAX: usize = 8;
+const TEXTS_MAX: usize = 6;
 const SEARCHED_BYTES_MAX: usize = 1_024;
 /// The most recurring sentences of one text that an example stores.
 const SENTENCES_MAX: usize = 64;
