@@ -40,10 +40,11 @@ mod vocabulary;
 pub use calibrate::CONFIDENCE;
 pub use choose::{choose, predicted_loss};
 pub use cost::moving_pays;
+pub use coverage::EXAMPLES_MIN;
 pub use drift::{has_drifted, margin};
 pub use examples_file::parse_examples;
 pub use features::features;
-pub use fit::{EXAMPLES_MIN, NoFit, Training};
+pub use fit::{NoFit, Training};
 pub use pacing::{paced_floor, pressure};
 
 #[cfg(test)]

@@ -48,11 +48,11 @@ proptest! {
             let (changes, edit) = match (step, offset) {
                 (0, _) => {
                     (in_use, n_observed) = (None, [0, n_observed[1] + 1]);
-                    (vec![Change::EditLearning { route: name("r"), epoch, edit: LearningEdit::Retreat }], DetailEdit::Observe(observed))
+                    (vec![Change::EditLearning { route: name("r"), epoch, edit: LearningEdit::Retreat }], DetailEdit::Observe(observed.into()))
                 }
                 (1, _) => {
                     n_observed = n_observed.map(|count| count + 1);
-                    (Vec::new(), DetailEdit::Observe(observed))
+                    (Vec::new(), DetailEdit::Observe(observed.into()))
                 }
                 (_, ..3) => (Vec::new(), DetailEdit::Stage { upload, offset, examples: vec![Arc::new(example)] }),
                 _ => {

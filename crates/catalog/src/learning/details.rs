@@ -45,7 +45,7 @@ pub struct DetailChange {
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum DetailEdit {
     /// Adds a node's observations. Those from an earlier epoch only count in the total.
-    Observe(Observations),
+    Observe(Box<Observations>),
     /// Adds a part of a file. The first part ends any other upload.
     Stage {
         /// The upload's id.
@@ -76,7 +76,7 @@ impl LearningDetails {
     ) -> Result<(), String> {
         const REPLACED: &str = "another file is being uploaded";
         match edit {
-            DetailEdit::Observe(observed) => self.observe(observed, epoch == state.epoch),
+            DetailEdit::Observe(observed) => self.observe(*observed, epoch == state.epoch),
             _ if epoch != state.epoch => {
                 return Err("its targets or its evidence have just changed".to_owned());
             }

@@ -107,7 +107,7 @@ async fn commit(node: &NodeContext, (route, epoch): RouteEpoch, Batch { report, 
         vec![Change::EditLearning { route: route.clone(), epoch, edit: LearningEdit::Report(report) }];
     let command = Command::Apply(Apply { actor: Actor::Node(node.replica.node()), reason: None, changes });
     let extra = if node.replica.membership().read().level() >= LEVEL_OPTIONS {
-        DetailChange { route: route.clone(), epoch, edit: DetailEdit::Observe(observed) }.alone()
+        DetailChange { route: route.clone(), epoch, edit: DetailEdit::Observe(observed.into()) }.alone()
     } else {
         ExtraChanges::default()
     };

@@ -3,7 +3,6 @@
 //! Samples that were unlike every known kind form a new one once there are enough of them. They must not simply
 //! join the others, or a floor that was measured mostly on the old traffic would be claimed for the new.
 
-use super::fit::EXAMPLES_MIN;
 use super::vocabulary::{self, describe, is_familiar};
 use quorate_catalog::internal::{Coverage, Vocabulary};
 use quorate_catalog::learning::Example;
@@ -11,6 +10,8 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+/// The fewest examples from which a router is fitted.
+pub const EXAMPLES_MIN: usize = 200;
 /// Both limits keep a router within one log entry.
 const KINDS_MAX: usize = 4;
 const OWN_VOCABULARIES_MAX: usize = 8;

@@ -3,7 +3,7 @@
 use super::calibrate::{Case, Z, curve};
 use super::choose::{WORD_UNIT, predicted_loss};
 use super::cost::{CostModel, OUTPUT};
-use super::coverage::{Members, divide};
+use super::coverage::{EXAMPLES_MIN, Members, divide};
 use super::drift::corrected_score;
 use super::features::{BUCKETS, QUESTION};
 use super::feedback;
@@ -16,8 +16,6 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-/// The fewest examples from which a router is fitted.
-pub const EXAMPLES_MIN: usize = 200;
 /// A router is fitted again after this many new samples or ratings, or a tenth of its examples if that is more.
 const NEW_EVIDENCE_MIN: usize = 50;
 const FOLDS: u64 = 10;

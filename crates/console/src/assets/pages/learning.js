@@ -50,7 +50,11 @@ function saving({ shadow, totals, pacing_quality_min }) {
   const learningCost = Number(totals.learning_cost_usd);
   const net = (/** @type {string[]} */ [gain, loss], /** @type {string} */ saved) => {
     const amount = Number(saved) - learningCost;
-    return stat(amount < 0 ? loss : gain, dollars(Math.abs(amount)), `${dollars(saved)} saved before the cost of learning`);
+    return stat(
+      amount < 0 ? loss : gain,
+      dollars(Math.abs(amount)),
+      `${dollars(saved)} saved before the cost of learning`,
+    );
   };
   const { saved_low_usd: low, saved_high_usd: high } = totals;
   return h(
@@ -64,7 +68,11 @@ function saving({ shadow, totals, pacing_quality_min }) {
         `${count(totals.control_conversations)} at the best target against ${plural(totals.routed_conversations, "routed conversation")}`,
       ),
     (pacing_quality_min != null || totals.paced_requests > 0) &&
-      stat("Moved by pacing", plural(totals.paced_requests, "request"), `${dollars(totals.paced_saved_usd)} of the saving`),
+      stat(
+        "Moved by pacing",
+        plural(totals.paced_requests, "request"),
+        `${dollars(totals.paced_saved_usd)} of the saving`,
+      ),
     stat("Cost of learning", dollars(learningCost), "For samples and their judge"),
     stat(
       "Cheaper target chosen",
