@@ -48,7 +48,8 @@ fn question_of(task: &Task) -> &[u16] {
 #[test]
 fn a_question_is_read_alike_wherever_it_stands() {
     let bare = features(QUESTION, QUESTION.len());
-    let places: [fn(&str) -> (String, Vec<String>); 5] = [
+    type Request = (String, Vec<String>);
+    let places: [fn(&str) -> Request; 5] = [
         |it| (RULES.repeat(20), vec![it.into()]),
         |it| (String::new(), vec![format!("{0}\n{it}\n{0}", RULES.repeat(20))]),
         |it| (format!("{RULES}\n{it}"), vec!["Please give your answer now.".into()]),

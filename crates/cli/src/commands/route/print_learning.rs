@@ -64,7 +64,7 @@ fn sentences(report: &LearningReport) -> Vec<String> {
             usd(high)
         )),
         _ if routed != 0 => {
-            lines.push("The saving is an estimate, until the control group has 20 conversations.".to_owned())
+            lines.push("The saving is an estimate, until the control group has 20 conversations.".to_owned());
         }
         _ => {}
     }
