@@ -43,6 +43,8 @@ pub use request_editor::{Author, RequestEditor};
 pub use rewrite_body::{
     NotJson, has_token_input, rewrite_request, rewrite_response, rewrite_value, wants_raw_output,
 };
+#[doc(hidden)]
+pub use rewrite_body::{RequestPart, rewrite_parts};
 pub use rewrite_stream::StreamRewriter;
 pub use signed_reasoning::{RequestText, discard_reasoning};
 pub use text_filter_trait::{Filter, WholeTexts};

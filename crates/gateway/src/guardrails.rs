@@ -3,6 +3,7 @@
 mod call_service;
 mod compiled;
 mod document;
+mod remembered;
 mod screen_stream;
 mod select_for_request;
 mod send_calls;
@@ -10,6 +11,7 @@ mod send_calls;
 pub(crate) use call_service::{External, blocked};
 pub(crate) use compiled::Detectors;
 pub(crate) use document::Document;
+pub(crate) use remembered::Remembered;
 pub(crate) use screen_stream::ExternalStream;
 pub(crate) use select_for_request::{
     attached, attached_with, placeholders_of, refuse_unscreened, requested_in_header,

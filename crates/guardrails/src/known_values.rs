@@ -9,7 +9,8 @@
 use crate::placeholders::Placeholders;
 use aho_corasick::{AhoCorasick, AhoCorasickKind, MatchKind};
 use bytes::Bytes;
-use quorate_dialect::content::{Filter, WholeTexts, rewrite_request};
+use quorate_dialect::content::{Filter, WholeTexts, rewrite_parts};
+use quorate_dialect::wire::JsonBody;
 use std::ops::{Range, RangeInclusive};
 
 /// A shorter value occurs by chance. A longer one would make a search slow, and is a key or a token with a form of
@@ -54,6 +55,17 @@ impl Placeholders {
     /// Returns a screened request with placeholders for the remaining occurrences of their values.
     #[must_use]
     pub fn replace_known_values(&self, screened: &Bytes) -> Bytes {
+        if self.is_empty() {
+            screened.clone()
+        } else {
+            self.replace_known_values_in(&JsonBody::new(screened.clone()))
+        }
+    }
+
+    /// Does the same for a body that has an index. It is unstable.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn replace_known_values_in(&self, screened: &JsonBody) -> Bytes {
         let is_searched = |value: &str| {
             VALUE_BYTES.contains(&value.len())
                 && !DEFAULT_PASSWORDS.split(' ').any(|it| it.eq_ignore_ascii_case(value))
@@ -66,9 +78,12 @@ impl Placeholders {
             pairs.push(pair);
         }
         if pairs.is_empty() {
-            return screened.clone();
+            return screened.bytes().clone();
         }
-        let search = search_for(pairs.iter().flat_map(|pair| <[&str; 2]>::from(*pair)));
+        let texts = || pairs.iter().flat_map(|pair| <[&str; 2]>::from(*pair));
+        // A part can hold a text only if it has the text's plain characters, or an escape that stands for any.
+        let (search, may_hold) =
+            (search_for(texts()), search_for(texts().map(longest_plain_run).chain(["\\u"])));
         let replace = WholeTexts::new(|text: &str, out: &mut String| {
             let mut copied = 0;
             for found in search.find_iter(text) {
@@ -87,7 +102,13 @@ impl Placeholders {
             }
             out.push_str(&text[copied..]);
         });
-        rewrite_request(screened, &mut replace.decoding_json(true))
+        let mut replace = replace.decoding_json(true);
+        let replaced = rewrite_parts(screened, |part| {
+            if may_hold.is_match(part.json()) {
+                part.rewrite(&mut replace);
+            }
+        });
+        replaced.bytes().clone()
     }
 }
 
@@ -97,6 +118,12 @@ fn search_for<'a>(texts: impl Iterator<Item = &'a str>) -> AhoCorasick {
         .kind(Some(AhoCorasickKind::ContiguousNFA))
         .build(texts)
         .expect("the patterns are within the automaton's limits")
+}
+
+/// Returns the longest run of characters that JSON has no short escape for.
+fn longest_plain_run(text: &str) -> &str {
+    let runs = text.split(|it: char| it.is_ascii_control() || matches!(it, '"' | '\\' | '/'));
+    runs.max_by_key(|run| run.len()).unwrap_or_default()
 }
 
 fn is_plain_word(value: &str) -> bool {

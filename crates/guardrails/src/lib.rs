@@ -3,9 +3,12 @@
 //! A [`Screen`] runs the built-in [`Detector`]s as a filter of [`quorate_dialect::content`], on whole texts and on
 //! streams alike. [`service`] has the requests and responses of external guardrails.
 
+mod clean_parts;
 mod detector;
 mod edited_reasoning;
 mod findings;
+#[doc(hidden)]
+pub mod internal;
 mod known_values;
 mod placeholders;
 mod run_builtin_guardrails;

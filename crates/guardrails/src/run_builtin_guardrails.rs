@@ -33,6 +33,7 @@ pub struct Rule {
 #[derive(Default)]
 pub struct Screen {
     rules: Vec<Rule>,
+    n_matches: usize,
     /// What was found so far. After a block, the filter's output must not be sent.
     pub findings: Findings,
     /// The values that were pseudonymized.
@@ -65,7 +66,7 @@ impl Screen {
     /// Creates a screen that applies these rules together.
     #[must_use]
     pub fn new(rules: Vec<Rule>, placeholders: Placeholders) -> Self {
-        Self { rules, findings: Findings::default(), placeholders }
+        Self { rules, n_matches: 0, findings: Findings::default(), placeholders }
     }
 
     /// Returns whether it has no rules.
@@ -107,6 +108,10 @@ impl Screen {
         matches
     }
 
+    pub(crate) const fn n_matches(&self) -> usize {
+        self.n_matches
+    }
+
     /// Advances every scanner. Returns the position up to which no further match can start.
     fn scan(&mut self, text: &str, is_end: bool, progress: &mut Progress) -> usize {
         let (mut decided, mut slot) = (text.len(), 0);
@@ -120,6 +125,7 @@ impl Screen {
                     if range.start < progress.context || is_in_mask(text, &range) {
                         return;
                     }
+                    self.n_matches += 1;
                     self.findings.note(
                         &rule.name,
                         Effect::of(rule.action),

@@ -221,8 +221,10 @@ impl ChatRequest {
         self.client_json().may_have_field(name)
     }
 
-    /// Returns the body as the client sent it.
-    pub(crate) fn client_json(&self) -> &JsonBody {
+    /// Returns the body as the client sent it. It is unstable.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn client_json(&self) -> &JsonBody {
         self.scanned.as_ref().map_or(&self.body, |scanned| &scanned.body)
     }
 

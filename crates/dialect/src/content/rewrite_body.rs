@@ -3,8 +3,9 @@
 use super::filter_json_values::JsonText;
 use super::json_string::{decode, encode};
 use super::repeated_spans::{FilteredReply, Role};
-use super::text_fields::{Form, parse, walk_request, walk_response};
+use super::text_fields::{Form, Part, parse, request_parts, walk_request, walk_response};
 use super::text_filter_trait::Filter;
+use crate::wire::JsonBody;
 use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::splice::{Edit, Insert, apply_edits};
 use bytes::Bytes;
@@ -18,6 +19,45 @@ pub fn rewrite_request(body: &Bytes, filter: &mut impl Filter) -> Bytes {
     let mut edits = Vec::new();
     walk_request(Node::of(body), |_, value, form| edits.extend(edit(body, value, form, filter)));
     apply_edits(body, edits)
+}
+
+/// Offers each message and each other field of a request to `visit`, which may filter or skip it. It is unstable.
+#[doc(hidden)]
+pub fn rewrite_parts(body: &JsonBody, mut visit: impl FnMut(RequestPart<'_, '_>)) -> JsonBody {
+    let mut edits = Vec::new();
+    for part in request_parts(body.root()) {
+        visit(RequestPart { part, body: body.bytes(), edits: &mut edits });
+    }
+    body.edited(edits)
+}
+
+/// A part of a request that [`rewrite_parts`] offers. It is unstable.
+#[doc(hidden)]
+pub struct RequestPart<'a, 'b> {
+    part: Part<'a>,
+    body: &'a [u8],
+    edits: &'b mut Vec<Edit<'static>>,
+}
+
+impl RequestPart<'_, '_> {
+    /// Returns its field's name, and whether it is an item of that field. They decide which of its strings are text.
+    #[must_use]
+    pub fn place(&self) -> (&str, bool) {
+        (&self.part.field.name, self.part.position.is_some())
+    }
+
+    /// Returns it as it is written.
+    #[must_use]
+    pub const fn json(&self) -> &str {
+        self.part.value.raw()
+    }
+
+    /// Filters its texts, and returns whether that has changed any.
+    pub fn rewrite(self, filter: &mut impl Filter) -> bool {
+        let n_before = self.edits.len();
+        self.part.walk(|_, value, form| self.edits.extend(edit(self.body, value, form, filter)));
+        self.edits.len() > n_before
+    }
 }
 
 /// Filters a buffered response.

@@ -87,15 +87,42 @@ impl Section {
 /// Calls `visit` with the path, value and form of each text of a request. Texts outside the content have no path.
 ///
 /// The order is the model's and not the body's, so a later turn's texts begin with those of the earlier turn.
-pub(super) fn walk_request<'a>(body: Node<'a>, visit: impl FnMut(&[Step<'a>], Node<'a>, Form)) {
-    let mut walker = Walker { path: Vec::new(), visit };
+pub(super) fn walk_request<'a>(body: Node<'a>, mut visit: impl FnMut(&[Step<'a>], Node<'a>, Form)) {
+    request_parts(body).for_each(|part| part.walk(&mut visit));
+}
+
+/// A message of a request, or another of its top-level fields. Its texts depend only on its name and its value.
+pub(super) struct Part<'a> {
+    pub(super) field: Step<'a>,
+    pub(super) value: Node<'a>,
+    /// Its position in the field's list, if it is a message.
+    pub(super) position: Option<usize>,
+}
+
+/// Returns the parts of a request in the order of [`walk_request`].
+pub(super) fn request_parts(body: Node<'_>) -> impl Iterator<Item = Part<'_>> {
     let mut fields: Vec<_> = body.fields().filter(|(name, _)| !is_request_envelope(name)).collect();
     fields.sort_by_key(|(name, _)| Section::of(name));
-    for (name, value) in fields {
-        match Section::of(&name) {
-            Section::Tools | Section::Settings => walker.setting(&name, value, 0),
+    fields.into_iter().flat_map(move |(name, value)| {
+        let has_messages = Section::of(&name) == Section::Conversation && value.is_list();
+        let messages = if has_messages { value } else { Node::default() }.items().zip((0..).map(Some));
+        let field = Step { object: body, position: None, name };
+        let values = messages.chain((!has_messages).then_some((value, None)));
+        values.map(move |(value, position)| Part { field: field.clone(), value, position })
+    })
+}
+
+impl<'a> Part<'a> {
+    pub(super) fn walk(&self, visit: impl FnMut(&[Step<'a>], Node<'a>, Form)) {
+        let (Self { field, value, position }, mut walker) = (self, Walker { path: Vec::new(), visit });
+        match Section::of(&field.name) {
+            _ if position.is_some() => {
+                walker.path.push(field.clone());
+                walker.value(*value, *position);
+            }
+            Section::Tools | Section::Settings => walker.setting(&field.name, *value, 0),
             Section::Instructions | Section::Conversation | Section::OtherContent => {
-                walker.field(Step { object: body, position: None, name }, value, &OnceCell::from(None));
+                walker.field(field.clone(), *value, &OnceCell::from(None));
             }
         }
     }

@@ -12,7 +12,8 @@ use crate::node_context::NodeContext;
 use crate::request::{Admitted, Endpoint, Exchange, Kind};
 use bytes::Bytes;
 use quorate_catalog::{Guardrail, GuardrailAction};
-use quorate_dialect::content::{has_token_input, rewrite_request, wants_raw_output};
+use quorate_dialect::content::{has_token_input, wants_raw_output};
+use quorate_dialect::wire::JsonBody;
 use quorate_dialect::{ClientApi, Operation};
 use quorate_guardrails::service::Direction;
 use quorate_guardrails::{Placeholders, Screen};
@@ -117,7 +118,7 @@ async fn apply(
         (node, exchange),
         (request.caller(), request.model()),
     )?;
-    let screened = screen_input(services, (endpoint, external), exchange, request, &mut input).await;
+    let screened = screen_input(services, (endpoint, &all, external), exchange, request, &mut input).await;
     exchange.notes().input_findings = input.findings;
     screened?;
 
@@ -168,17 +169,20 @@ fn refuse_what_cannot_be_screened<'a>(
 
 async fn screen_input(
     services: &Services,
-    (endpoint, external): (&Endpoint, Option<External>),
+    (endpoint, guardrails, external): (&Endpoint, &[Arc<Guardrail>], Option<External>),
     exchange: &mut Exchange,
     request: &mut Admitted,
     screen: &mut Screen,
 ) -> Result<(), RequestError> {
-    let rewritten = (!screen.is_empty()).then(|| rewrite_request(&request.body, screen));
+    let original = indexed_body(request);
+    let rewritten = (!screen.is_empty())
+        .then(|| services.remembered.screen(&services.node, (request, &original), guardrails, screen));
     if let Some(finding) = screen.findings.block() {
         return Err(blocked(finding, Direction::Input, None));
     }
-    let mut body = rewritten.filter(|_| screen.has_replaced()).unwrap_or_else(|| request.body.clone());
-    body = screen.placeholders.replace_known_values(&body);
+    let mut body = screen
+        .placeholders
+        .replace_known_values_in(&rewritten.filter(|_| screen.has_replaced()).unwrap_or(original));
     if let Some(external) = external {
         let _permits = check_before_screening(services, exchange, request).await?;
         body = external
@@ -197,6 +201,13 @@ async fn screen_input(
     }
     let body = screen.placeholders.discard_edited_reasoning(&request.body, &body);
     replace_body(endpoint, request, body)
+}
+
+/// Returns the body with the index from its decoding, if that was made of the same bytes.
+fn indexed_body(request: &Admitted) -> JsonBody {
+    let decoded = request.inference.as_chat().map(|chat| chat.client_json());
+    let same = decoded.filter(|json| std::ptr::eq(&**json.bytes(), &*request.body));
+    same.cloned().unwrap_or_else(|| JsonBody::new(request.body.clone()))
 }
 
 impl OutputGuardrails {

@@ -7,7 +7,7 @@ use crate::admission::Permit;
 use crate::billing::jobs::Jobs;
 use crate::billing::{Estimates, Reserver, Settler};
 use crate::error::RequestError;
-use crate::guardrails::Detectors;
+use crate::guardrails::{Detectors, Remembered};
 use crate::learner::Learner;
 use crate::mcp_servers::McpServers;
 use crate::node_context::NodeContext;
@@ -44,6 +44,7 @@ pub(crate) struct Services {
     pub(crate) spool_disk: OnceLock<Arc<SpoolDisk>>,
     pub(super) deduplicator: Deduplicator,
     pub(crate) detectors: Detectors,
+    pub(crate) remembered: Remembered,
     pub(crate) key_reports: KeyReports,
 }
 
@@ -67,6 +68,7 @@ impl Services {
             jobs: Jobs::new(&node),
             spool_disk: OnceLock::new(),
             detectors: Detectors::default(),
+            remembered: Remembered::default(),
             key_reports: KeyReports::default(),
             node,
             limits,

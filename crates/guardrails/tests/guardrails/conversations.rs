@@ -3,6 +3,8 @@
 use crate::rule;
 use proptest::prelude::*;
 use quorate_dialect::content::{rewrite_request, rewrite_value};
+use quorate_dialect::wire::JsonBody;
+use quorate_guardrails::internal::CleanParts;
 use quorate_guardrails::{Placeholders, Restorer, Rule, Screen};
 use serde_json::{Value, json};
 use std::sync::LazyLock;
@@ -52,7 +54,73 @@ fn a_password_that_is_a_word_is_replaced_unless_that_word_is_in_ordinary_use() {
     assert_eq!(pseudonymize(1, &["amqp://app:postgres@db", "image: postgres"]).0[1], "image: postgres");
 }
 
+#[test]
+fn a_known_value_is_replaced_however_it_is_escaped() {
+    let mut screen = Screen::new(RULES.to_vec(), Placeholders::keyed(&[1; 16]));
+    let body = r#"{"input": ["DB_PASSWORD=xK4/8213qZ7v", "a xK4\/8213qZ7v", "b xK4/82\u00313qZ7v", "[\"xK4/\\u0038213qZ7v\"]"]}"#;
+    let screened = rewrite_request(&body.into(), &mut screen);
+    let sent = String::from_utf8(screen.placeholders.replace_known_values(&screened).into()).unwrap();
+    assert_eq!(sent.matches(screen.placeholders.pairs().next().unwrap().0).count(), 4, "{sent}");
+}
+
+#[test]
+fn a_clean_message_is_skipped_only_in_its_own_scope_and_until_the_table_is_cleared() {
+    let (table, text) = (CleanParts::new([1; 4]), format!("{} {}", "Please write. ".repeat(9), TEXTS[0]));
+    let body = JsonBody::new(json!({"messages": [{"content": text}]}).to_string().into());
+    let is_found = |rules: &[Rule], scope: &str| {
+        table
+            .screen(&mut Screen::new(rules.to_vec(), Placeholders::default()), scope.as_bytes(), &body)
+            .bytes()
+            != body.bytes()
+    };
+    // Only a wrong scope can show that a message was skipped.
+    assert_eq!(
+        [is_found(&RULES[1..], "a"), is_found(&*RULES, "a"), is_found(&*RULES, "b")],
+        [false, false, true]
+    );
+    table.clear();
+    assert!(is_found(&*RULES, "a"));
+}
+
 proptest! {
+    /// A conversation grows, its history is edited, its texts move between fields, and its rules change.
+    #[test]
+    fn the_provider_gets_the_same_bytes_with_and_without_remembered_parts(
+        steps in prop::collection::vec((0..8_usize, 0..12_usize, 0..6_usize, 0..4_usize), 1..25),
+    ) {
+        static SETS: LazyLock<[Vec<Rule>; 4]> = LazyLock::new(|| {
+            let observer = rule(json!({"kind": "pii", "action": "observe"}));
+            [RULES.to_vec(), RULES[..1].to_vec(), vec![observer], vec![rule(json!({"kind": "secrets", "action": "mask"}))]]
+        });
+        static TABLE: LazyLock<CleanParts> = LazyLock::new(|| CleanParts::new([7; 4]));
+        let mut messages = Vec::new();
+        for (at, text, form, set) in steps {
+            let text = format!("{} {}", "Some ordinary words. ".repeat(4), TEXTS.get(text).unwrap_or(&"end"));
+            let message = match form {
+                0 => json!(text),
+                1 => json!({"id": text}),
+                2 => json!({"content": [{"input": {"id": text}}]}),
+                3 => json!({"arguments": json!([text]).to_string()}),
+                _ => json!({"content": text}),
+            };
+            match messages.get_mut(at) {
+                Some(earlier) => *earlier = message.clone(),
+                None => messages.push(message.clone()),
+            }
+            let field = ["documents", "system", "tools"][at % 3];
+            let body = JsonBody::new(json!({"messages": messages, field: message}).to_string().into());
+            let [mut plain, mut remembering] = [(); 2].map(|()| Screen::new(SETS[set].clone(), Placeholders::keyed(&[1; 16])));
+            let expected = rewrite_request(body.bytes(), &mut plain);
+            let screened = TABLE.screen(&mut remembering, &[set as u8], &body);
+            prop_assert_eq!(screened.bytes(), &expected);
+            prop_assert_eq!(
+                remembering.placeholders.replace_known_values_in(&screened),
+                plain.placeholders.replace_known_values(&expected)
+            );
+            prop_assert_eq!(remembering.findings, plain.findings);
+        }
+    }
+
     #[test]
     fn a_new_turn_changes_no_earlier_one_and_all_are_restored(
         turns in prop::collection::vec(prop::collection::vec(prop::sample::select(&TEXTS[..]), 1..4), 2..6),
