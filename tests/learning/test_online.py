@@ -35,7 +35,9 @@ REPORT = "/learned-routes/auto"
 
 
 def generated(rng):
-    task, right = rng.choice([("Greet", 85), ("Spell", 83), ("List", 79), ("Explain", 73), ("Solve", 62), ("Prove", 45)])
+    task, right = rng.choice(
+        [("Greet", 85), ("Spell", 83), ("List", 79), ("Explain", 73), ("Solve", 62), ("Prove", 45)]
+    )
     topic, difficulty = "".join(rng.choices(string.ascii_lowercase, k=rng.randint(5, 9))), rng.randrange(100)
     return {"prompt": f"{task} {topic}.", "scores": {"cheap": int(difficulty < right), "strong": int(difficulty < 85)}}
 
@@ -109,7 +111,13 @@ class Route:
 
     def sample(self, rate):
         admin, learning = self.cluster.admin, {"judge_route": "judge", "sample_rate": rate}
-        route = {"name": "auto", "targets": ["cheap", "strong"], "strategy": "learned", "quality_min": FLOOR, "learning": learning}
+        route = {
+            "name": "auto",
+            "targets": ["cheap", "strong"],
+            "strategy": "learned",
+            "quality_min": FLOOR,
+            "learning": learning,
+        }
         admin.made_known(admin.call("POST", "/apply", {"routes": [route]}))
 
     def report(self):
@@ -119,7 +127,12 @@ class Route:
         """Returns the model that has responded, or None."""
         number = next(self.numbers)
         self.models.scores[number] = example["scores"]
-        body = {"model": "auto", "seed": number, "max_tokens": 10, "messages": [{"role": "user", "content": example["prompt"]}]}
+        body = {
+            "model": "auto",
+            "seed": number,
+            "max_tokens": 10,
+            "messages": [{"role": "user", "content": example["prompt"]}],
+        }
         try:
             response = self.http.post(f"{node.client_url}/v1/chat/completions", json=body)
         except httpx.TransportError:
@@ -154,7 +167,9 @@ class Route:
 
 
 def quality(examples, chosen):
-    return sum(it["scores"][model] for it, model in zip(examples, chosen, strict=True)) / sum(it["scores"]["strong"] for it in examples)
+    return sum(it["scores"][model] for it, model in zip(examples, chosen, strict=True)) / sum(
+        it["scores"]["strong"] for it in examples
+    )
 
 
 def learn_through_a_failover(route, examples):
@@ -181,12 +196,20 @@ def learn_through_a_failover(route, examples):
 
 
 def check_that_all_nodes_have_one_router(route, examples):
+    def choices(node):
+        """A request in the control group goes to the strong model whatever the router chooses, so each is tried thrice."""
+        return [min(models) for models in zip(*(route.send(examples, [node]) for _ in range(3)), strict=True)]
+
     def views():
-        return [(node.admin.get(REPORT) | {"totals": None}, route.send(examples, [node])) for node in route.cluster.nodes]
+        return [(node.admin.get(REPORT)["versions"], choices(node)) for node in route.cluster.nodes]
 
     route.sample(0)
     # The leader may still publish a router between two nodes' turns.
-    eventually(lambda: (it := views()) == [it[0]] * 3 and set(it[0][1]) == {"cheap", "strong"}, 120, "the same choices on all nodes")
+    eventually(
+        lambda: (it := views()) == [it[0]] * 3 and set(it[0][1]) == {"cheap", "strong"},
+        120,
+        "the same choices on all nodes",
+    )
 
 
 def requests_until_retreat(route, examples):
