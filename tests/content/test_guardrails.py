@@ -72,6 +72,18 @@ def test_a_block_is_an_error_that_the_sdk_raises(cluster, model, api, stream):
         ask(api, cluster.nodes[0], key, route, "Which card?", stream)
 
 
+def test_a_message_that_was_clean_is_screened_again_by_a_changed_guardrail(cluster, model):
+    name = create(cluster.admin, "/guardrails", kind="words", words=["zebra"], action="mask")
+    route, key = route_to(cluster.admin, model.url, guardrails=[name]), cluster.admin.key()
+    text = "Tell me about the okapi. " * 9
+    assert [content(chat(cluster.nodes[0], key, route, text)) for _ in range(2)] == [text] * 2
+    cluster.admin.made_known(
+        cluster.admin.call("PUT", f"/guardrails/{name}", {"kind": "words", "words": ["okapi"], "action": "mask"})
+    )
+    content(chat(cluster.nodes[0], key, route, text))
+    assert b"okapi" not in model.received[-1].body
+
+
 def test_a_blocked_stream_has_no_part_of_the_finding_and_the_record_shows_the_block(cluster, model):
     route, key = guarded(cluster, model, action="block", route={"cache": {"ttl_ms": 60_000}})
     model.reply = lambda _: f"Your card is {CARD}, thanks."
