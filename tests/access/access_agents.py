@@ -103,7 +103,9 @@ class App:
 
     @staticmethod
     def register(site, **metadata):
-        return Client.http.post(f"{site.url}/oauth/register", json={"client_name": "app", "redirect_uris": [BACK]} | metadata)
+        return Client.http.post(
+            f"{site.url}/oauth/register", json={"client_name": "app", "redirect_uris": [BACK]} | metadata
+        )
 
     def url(self, **changes):
         query = {"client_id": self.id, "redirect_uri": BACK, "response_type": "code", "state": "a b&c"}
@@ -118,7 +120,9 @@ class App:
         return self.site.post("token", grant_type="authorization_code", **form | changes)
 
     def refresh(self, tokens):
-        return self.site.post("token", grant_type="refresh_token", client_id=self.id, refresh_token=tokens["refresh_token"])
+        return self.site.post(
+            "token", grant_type="refresh_token", client_id=self.id, refresh_token=tokens["refresh_token"]
+        )
 
     def log_in(self, user):
         return self.redeem(self.code(user)).raise_for_status().json()

@@ -31,7 +31,9 @@ class McpSite(Town):
         threading.Thread(target=balancer.serve_forever, args=(0.02,), daemon=True).start()
         stack.callback(balancer.shutdown)
         self.url = f"http://127.0.0.1:{balancer.server_port}"
-        self.idp = IdentityProvider(self.folder, f"{self.url}/mcp-login/callback", gateway_url=self.url, audience=AUDIENCE)
+        self.idp = IdentityProvider(
+            self.folder, f"{self.url}/mcp-login/callback", gateway_url=self.url, audience=AUDIENCE
+        )
         stack.callback(lambda: self.idp.process.kill())
         self.idp.start()
         for name in ("old", "new"):
@@ -88,7 +90,9 @@ class ProtectedServer(Server):
             return document(exchange) if callable(document) else exchange.reply(200 if document else 404, document)
         token = exchange.headers.get("authorization", "").removeprefix("Bearer ")
         try:
-            exchange.claims = jwt.decode(token, self.site.idp.keys["RS256"].public_key(), ["RS256"], audience=self.url, leeway=600)
+            exchange.claims = jwt.decode(
+                token, self.site.idp.keys["RS256"].public_key(), ["RS256"], audience=self.url, leeway=600
+            )
         except jwt.InvalidTokenError:
             exchange.claims = {}
         if exchange.claims.get("scope") != "tools" or self.rejects(token):
@@ -146,7 +150,9 @@ class Agent(Client):
 class Browser(httpx.Client):
     def __init__(self):
         # Loading the system's authorities would take longer than a login.
-        super().__init__(timeout=30, verify=ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), limits=httpx.Limits(max_keepalive_connections=0))
+        super().__init__(
+            timeout=30, verify=ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), limits=httpx.Limits(max_keepalive_connections=0)
+        )
 
     def follow(self, link, name):
         page = self.get(link)

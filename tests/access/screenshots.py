@@ -31,7 +31,9 @@ def main(folder, out, tools):
         clients = demo_traffic.populate(ready)
         cluster.admin.call("POST", "/users", {"name": "ann@example.com", "team": "research"})
         cluster.admin.call("POST", "/receivers", {"name": "finance", "kind": "slack", "url": cluster.provider.url})
-        cluster.admin.call("POST", "/mcp-servers", {"name": "wiki", "url": tools.url, "price": "0.01", "pin_tools": True})
+        cluster.admin.call(
+            "POST", "/mcp-servers", {"name": "wiki", "url": tools.url, "price": "0.01", "pin_tools": True}
+        )
         mcp.Client(f"{cluster.nodes[0].client_url}/mcp/wiki", cluster.admin.key(mcp=["wiki"])["secret"]).call("echo")
         tools.add_tool("echo", description="Returns its arguments.")
         chat(cluster.nodes[0].client_url, clients[0][0], model="gpt-4p")

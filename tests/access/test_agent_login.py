@@ -65,8 +65,13 @@ def test_the_official_sdk_registers_logs_in_and_uses_tools_and_models_on_every_n
 
     async def call_twice():
         url = f"{site.url}/mcp"
-        auth = OAuthClientProvider(url, OAuthClientMetadata(client_name="SDK", redirect_uris=[BACK]), storage, visit, come_back)
-        async with httpx2.AsyncClient(auth=auth, timeout=60) as http, mcp.Client(streamable_http_client(url, http_client=http)) as client:
+        auth = OAuthClientProvider(
+            url, OAuthClientMetadata(client_name="SDK", redirect_uris=[BACK]), storage, visit, come_back
+        )
+        async with (
+            httpx2.AsyncClient(auth=auth, timeout=60) as http,
+            mcp.Client(streamable_http_client(url, http_client=http)) as client,
+        ):
             first = await client.call_tool("wiki__count", {})
             auth.context.token_expiry_time = 1
             return first, await client.call_tool("wiki__count", {})
@@ -134,7 +139,9 @@ def test_a_login_and_an_issuers_token_share_the_users_key_budget_and_models(site
     token = App(site).log_in(user)["access_token"]
     own = site.idp.token(f"{user}@example.com", sub=f"{user}+engineers")
     assert chat(site.url, token, "other").status_code in (403, 404)
-    site.api.made_known(site.api.call("POST", "/budgets", {"subject": f"user:{user}@example.com", "unit": "requests", "limit": 2}))
+    site.api.made_known(
+        site.api.call("POST", "/budgets", {"subject": f"user:{user}@example.com", "unit": "requests", "limit": 2})
+    )
     assert [chat(site.nodes[0].url, it).status_code for it in (token, own)] == [200, 200]
     assert site.statuses(token) == site.statuses(own) != {200}
     (account,) = site.api.items(f"/accounts?search={user}")
@@ -155,7 +162,11 @@ def test_a_code_works_once_across_all_nodes(site, user):
 def test_a_code_needs_its_client_its_address_and_its_verifier(site, user):
     app = App(site)
     code = app.code(user)
-    wrong = {"client_id": App(site, client_name="other").id, "redirect_uri": BACK.replace("33418", "1"), "code_verifier": "v" * 43}
+    wrong = {
+        "client_id": App(site, client_name="other").id,
+        "redirect_uri": BACK.replace("33418", "1"),
+        "code_verifier": "v" * 43,
+    }
     for name, value in wrong.items():
         assert error_of(app.redeem(code, **{name: value})) == (400, "invalid_grant"), name
     assert error_of(app.redeem(code, code_verifier="")) == (400, "invalid_request")
@@ -166,7 +177,11 @@ def test_a_reused_refresh_token_ends_its_login_and_no_other(site, user):
     app = App(site)
     first, other = app.log_in(user), app.log_in(user)
     guessed = {"refresh_token": "_".join([*first["refresh_token"].split("_")[:3], "0" * 32, "0" * 64])}
-    assert error_of(app.refresh(guessed)) == error_of(App(site, client_name="other").refresh(first)) == (400, "invalid_grant")
+    assert (
+        error_of(app.refresh(guessed))
+        == error_of(App(site, client_name="other").refresh(first))
+        == (400, "invalid_grant")
+    )
     second = app.refresh(first).json()
     assert site.statuses(first["access_token"]) == {200} and site.statuses(second["refresh_token"]) == {401}
     third = app.refresh(second).json()
@@ -174,7 +189,9 @@ def test_a_reused_refresh_token_ends_its_login_and_no_other(site, user):
     assert error_of(app.refresh(first)) == (400, "invalid_grant")
     assert site.statuses(third["access_token"]) == {401} and app.refresh(third).is_error
     assert site.statuses(other["access_token"]) == {200}
-    entries = [it for it in site.api.items("/audit?limit=50") if it["object"].startswith("agent-login") and user in it["actor"]]
+    entries = [
+        it for it in site.api.items("/audit?limit=50") if it["object"].startswith("agent-login") and user in it["actor"]
+    ]
     assert [it["action"] for it in entries] == ["end", "start", "start"] and "used twice" in entries[0]["reason"]
 
 
@@ -191,11 +208,15 @@ def test_a_refresh_whose_response_was_lost_can_be_repeated(site, user):
 @pytest.mark.parametrize("client_id", ["", "other"])
 def test_only_claude_codes_sessions_share_a_refresh_token_and_keep_their_access_tokens(site, user, client_id):
     def refresh(tokens):
-        return site.post("token", grant_type="refresh_token", client_id=client_id, refresh_token=tokens["refresh_token"])
+        return site.post(
+            "token", grant_type="refresh_token", client_id=client_id, refresh_token=tokens["refresh_token"]
+        )
 
     device = site.post("device_authorization", surface="claude_code", client_id=client_id).json()
     allow(device["verification_uri_complete"], user)
-    issued = [site.post("token", grant_type=DEVICE_GRANT, client_id=client_id, device_code=device["device_code"]).json()]
+    issued = [
+        site.post("token", grant_type=DEVICE_GRANT, client_id=client_id, device_code=device["device_code"]).json()
+    ]
     for _ in range(16):
         issued.append(refresh(issued[-1]).raise_for_status().json())
     valid = [chat(site.url, it["access_token"]).is_success for it in issued]
@@ -265,11 +286,15 @@ def test_a_disabled_key_stops_a_login_without_using_up_its_refresh_token(site, u
 def test_the_end_of_a_login_cuts_an_open_stream_if_its_key_says_so(site, user):
     token = App(site).log_in(user)["access_token"]
     (key,) = site.api.items(f"/accounts?search={user}")[0]["token_keys"]
-    site.api.made_known(site.api.call("PUT", f"/keys/{key}", site.api.get(f"/keys/{key}") | {"on_revocation": "cut_streams"}))
+    site.api.made_known(
+        site.api.call("PUT", f"/keys/{key}", site.api.get(f"/keys/{key}") | {"on_revocation": "cut_streams"})
+    )
     body = {"model": "chat", "stream": True, "messages": [{"role": "user", "content": "Hello"}]}
     site.provider.behave(chunks=600, chunk_delay_ms=50)
     try:
-        with Client.http.stream("POST", f"{site.nodes[1].url}/v1/chat/completions", json=body, headers=bearer(token)) as response:
+        with Client.http.stream(
+            "POST", f"{site.nodes[1].url}/v1/chat/completions", json=body, headers=bearer(token)
+        ) as response:
             lines = response.iter_lines()
             next(lines)
             site.post("revoke", token=token).raise_for_status()
@@ -285,7 +310,10 @@ def test_a_token_neither_makes_nor_manages_child_keys(site, user):
     own = bearer(site.idp.token(f"{user}@example.com", sub=f"{user}+engineers"))
     child = Client.http.post(f"{site.url}/v1/keys", headers=own).raise_for_status().json()["id"]
     for method, path in (("POST", ""), ("GET", ""), ("GET", f"/{child}"), ("DELETE", f"/{child}")):
-        assert refusal(Client.http.request(method, f"{site.url}/v1/keys{path}", headers=bearer(token))) == "403 delegation_not_allowed"
+        assert (
+            refusal(Client.http.request(method, f"{site.url}/v1/keys{path}", headers=bearer(token)))
+            == "403 delegation_not_allowed"
+        )
 
 
 @pytest.mark.parametrize("group", ["strangers", "finance"])
@@ -310,14 +338,18 @@ def test_a_bad_request_gets_a_page_and_no_redirect(site):
         {"state": ["a", "b"]},
     ]:
         page = Client.http.get(app.url(**change))
-        assert page.status_code == 400 and not {"location", "set-cookie"} & set(page.headers) and not links(page), change
+        assert page.status_code == 400 and not {"location", "set-cookie"} & set(page.headers) and not links(page), (
+            change
+        )
     for uris in (["http://app.example/cb"], ["javascript:x"], [], [BACK] * 99, "text"):
         assert error_of(App.register(site, redirect_uris=uris)) == (400, "invalid_redirect_uri")
 
 
 def test_the_longest_request_fits_into_a_cookie(site):
     uri = "https://app.example/".ljust(512, "x")
-    page = Client.http.get(App(site, client_name="𝐀" * 200, redirect_uris=[uri]).url(redirect_uri=uri, state="s" * 1024))
+    page = Client.http.get(
+        App(site, client_name="𝐀" * 200, redirect_uris=[uri]).url(redirect_uri=uri, state="s" * 1024)
+    )
     Client.http.cookies.clear()
     assert page.is_success and len(page.headers["set-cookie"]) < 4096
 
@@ -346,7 +378,10 @@ def test_consent_is_asked_for_each_client_in_the_browser_that_logs_in(site, user
         assert "frame-ancestors 'none'" in page.headers["content-security-policy"]
         onward, deny = links(page)
         assert dict(httpx.URL(deny).params) == {"error": "access_denied", "state": "a b&c", "iss": site.url}
-        assert "another browser" in victim.get(victim.consent(onward, f"{user}+engineers")).text and site.logins(user) == []
+        assert (
+            "another browser" in victim.get(victim.consent(onward, f"{user}+engineers")).text
+            and site.logins(user) == []
+        )
         back = browser.consent(onward, f"{user}+engineers")
         assert browser.get(back).is_redirect and browser.get(back).status_code == 400
         assert "Allow and log in" in browser.get(App(site, client_name="second").url()).text
@@ -354,7 +389,11 @@ def test_consent_is_asked_for_each_client_in_the_browser_that_logs_in(site, user
 
 def test_callers_who_have_not_logged_in_store_nothing(site):
     def stored():
-        return site.api.items("/agent-logins?limit=500"), site.api.items("/audit?limit=1"), site.api.items("/accounts?limit=500")
+        return (
+            site.api.items("/agent-logins?limit=500"),
+            site.api.items("/audit?limit=1"),
+            site.api.items("/accounts?limit=500"),
+        )
 
     before, applied = stored(), [site.api.status()["applied"]]
     for number in range(30):
@@ -362,7 +401,9 @@ def test_callers_who_have_not_logged_in_store_nothing(site):
         with Browser() as browser:
             assert browser.get(app.url()).is_success and browser.get(device["verification_uri_complete"]).is_success
         assert site.post("token", grant_type=DEVICE_GRANT, device_code=device["device_code"]).is_error
-        assert app.redeem(f"qk_code_{number}_0").is_error and site.post("revoke", token=f"qk_access_{number}_0").is_success
+        assert (
+            app.redeem(f"qk_code_{number}_0").is_error and site.post("revoke", token=f"qk_access_{number}_0").is_success
+        )
         applied.append(site.api.status()["applied"])
     assert stored() == before
     # The cluster also writes entries of its own, but not in every round.
@@ -390,7 +431,10 @@ def test_a_device_logs_in_as_claude_code_does_and_gets_its_managed_settings(site
     assert site.post("revoke", token=tokens["refresh_token"]).is_success
     refused = Client.http.get(f"{site.url}/managed/settings", headers=bearer(tokens["access_token"]))
     assert (refused.status_code, refused.headers["x-should-retry"]) == (401, "false")
-    assert error_of(site.post("token", grant_type="refresh_token", refresh_token=tokens["refresh_token"])) == (401, "invalid_grant")
+    assert error_of(site.post("token", grant_type="refresh_token", refresh_token=tokens["refresh_token"])) == (
+        401,
+        "invalid_grant",
+    )
 
 
 def connect(site, home, agent, user):
@@ -407,7 +451,10 @@ def connect(site, home, agent, user):
 
 # Each agent's file, and a user's own settings for a gateway at {url} with the token {token}.
 OWN_SETTINGS = {
-    "claude-code": (".claude.json", '{"mcpServers": {"quorate": {"url": "{url}/mcp", "headers": {"Authorization": "Bearer {token}", "x-kept": "1"}}}}'),
+    "claude-code": (
+        ".claude.json",
+        '{"mcpServers": {"quorate": {"url": "{url}/mcp", "headers": {"Authorization": "Bearer {token}", "x-kept": "1"}}}}',
+    ),
     "gemini-cli": (
         ".gemini/settings.json",
         '{"mcpServers": {"quorate": {"url": "{url}/mcp", "headers": {"Authorization": "Bearer {token}"}, "excludeTools": ["x-kept"]}}}',
@@ -421,7 +468,9 @@ OWN_SETTINGS = {
 
 
 @pytest.mark.parametrize(("agent", "is_same_gateway"), [*((it, True) for it in OWN_SETTINGS), ("codex", False)])
-def test_connect_keeps_a_users_own_settings_and_ends_the_login_that_it_replaces(site, user, tmp_path, agent, is_same_gateway):
+def test_connect_keeps_a_users_own_settings_and_ends_the_login_that_it_replaces(
+    site, user, tmp_path, agent, is_same_gateway
+):
     old, (name, text) = App(site).log_in(user)["access_token"], OWN_SETTINGS[agent]
     path = tmp_path / name
     path.parent.mkdir(exist_ok=True)
@@ -454,7 +503,10 @@ def test_people_and_their_leads_list_and_end_logins_within_their_scope(site, use
     ids = [token.split("_")[2] for token in tokens]
     colleague = site.api.call("POST", "/users", {"name": unique("colleague"), "team": "search"})["name"]
     other_team = site.api.call("POST", "/teams", {"name": unique("team")})["name"]
-    for outsider in (caller(role="member", owner={"user": colleague}), caller(role="team_admin", owner={"team": other_team})):
+    for outsider in (
+        caller(role="member", owner={"user": colleague}),
+        caller(role="team_admin", owner={"team": other_team}),
+    ):
         assert outsider.items("/agent-logins") == []
         assert refusal(outsider.http.delete(f"/agent-logins/{ids[0]}")) == "404 not_found"
     assert refusal(caller(role="viewer").http.delete(f"/agent-logins/{ids[0]}")) == "403 forbidden"
@@ -518,7 +570,11 @@ def test_a_client_is_known_by_its_metadata_document_under_the_address_rules(site
         def do_GET(self):
             fetched.append(self.path)
             document = {"client_id": origin + self.path, "client_name": "Editor", "redirect_uris": [BACK]}
-            changes = {"/other": {"client_id": origin}, "/large": {"a": "x" * 20_000}, "/unsafe": {"redirect_uris": ["data:,"]}}
+            changes = {
+                "/other": {"client_id": origin},
+                "/large": {"a": "x" * 20_000},
+                "/unsafe": {"redirect_uris": ["data:,"]},
+            }
             if self.path == "/moved":
                 return self.reply(302, headers={"location": f"https://localhost:{server.server_port}/client"})
             body = json.dumps(document | changes.get(self.path, {})).encode()
@@ -539,7 +595,10 @@ def test_a_client_is_known_by_its_metadata_document_under_the_address_rules(site
         url = app.url().copy_with(port=httpx.URL(node.url).port)
         assert "comes from <b>127.0.0.1</b>" in Browser().get(url).text
         code = httpx.URL(allow(url, user).headers["location"]).params["code"]
-        assert site.statuses(app.redeem(code).json()["access_token"]) == {200} and site.logins(user)[0]["client"] == "Editor"
+        assert (
+            site.statuses(app.redeem(code).json()["access_token"]) == {200}
+            and site.logins(user)[0]["client"] == "Editor"
+        )
         fetched.clear()
         paths = ["/other", "/large", "/unsafe", "/moved"]
         assert all(Browser().get(at_node(path)).is_client_error for path in paths) and fetched == paths
@@ -552,11 +611,16 @@ def test_no_secret_of_a_login_is_stored_or_logged(site, user):
     code = app.code(user)
     tokens = app.redeem(code).json()
     assert site.statuses(tokens["access_token"]) == {200}
-    places = {path: site.api.http.get(path).raise_for_status().content for path in ("/snapshot", "/audit?limit=500", "/requests")}
+    places = {
+        path: site.api.http.get(path).raise_for_status().content
+        for path in ("/snapshot", "/audit?limit=500", "/requests")
+    }
     for path in (path for node in site.nodes for path in (node.process.log, *node.file.data.rglob("*"))):
         with contextlib.suppress(FileNotFoundError, IsADirectoryError):
             places[path] = path.read_bytes()
-    secrets = [part.encode() for it in (code, tokens["access_token"], tokens["refresh_token"]) for part in it.split("_")[3:]]
+    secrets = [
+        part.encode() for it in (code, tokens["access_token"], tokens["refresh_token"]) for part in it.split("_")[3:]
+    ]
     assert len(secrets) == 4 and b"agent_logins" in places["/snapshot"]
     assert [place for place, content in places.items() if any(it in content for it in secrets)] == []
 

@@ -220,7 +220,9 @@ def test_files_set_export_and_unset_modes(tmp_path):
         assert len(apply(FILE, "--dry-run")) == 5 and modes(node.admin) == {}
         apply(FILE)
         assert apply(node.run("export").stdout) == []
-        kept = node.admin.call("POST", "/apply?keep_existing=true", {"organisations": [{"name": "acme", **ESTIMATE}], **STRICT})
+        kept = node.admin.call(
+            "POST", "/apply?keep_existing=true", {"organisations": [{"name": "acme", **ESTIMATE}], **STRICT}
+        )
         assert len(kept["warnings"]) == 2 and modes(node.admin) == FILE_MODES
         assert len(apply(FILE.replace('mode = "strict", ', "").replace('bounds.mode = "estimate"', ""))) == 2
         assert len(apply('organisations = [{ name = "acme" }]\n[bounds]')) == 1

@@ -144,7 +144,18 @@ def test_every_page_is_accessible_and_shows_markup_as_text(browser, site, pages,
         if name == "request":
             console.press("Show the bodies")
             console.shows("Response")
-        if name in ("keys", "key", "teams", "team", "user", "guardrail", "prompt", "request", "failed_request", "audit"):
+        if name in (
+            "keys",
+            "key",
+            "teams",
+            "team",
+            "user",
+            "guardrail",
+            "prompt",
+            "request",
+            "failed_request",
+            "audit",
+        ):
             console.shows(MARKUP)
         assert console.page.locator("main :is(img, b, .notice.bad)").all_inner_texts() == [], name
         assert not re.search(r"undefined|NaN|\[object", console.page.inner_text("main")), name
@@ -195,7 +206,9 @@ def test_each_dialog_and_the_command_that_it_shows_make_the_change(browser, site
     console.log_in(site.token)
     key = site.admin.key(budgets=[{"unit": "usd", "window": "day", "limit": "5"}])
     guardrail = {"name": way, "kind": "pii", "action": "observe"}
-    site.admin.call("POST", "/apply", {"organisations": [{"name": way}], "users": [{"name": way}], "guardrails": [guardrail]})
+    site.admin.call(
+        "POST", "/apply", {"organisations": [{"name": way}], "users": [{"name": way}], "guardrails": [guardrail]}
+    )
     site.admin.call("POST", "/mcp-servers", {"name": way, "url": tools.url, "pin_tools": True})
     site.admin.get(f"/mcp-servers/{way}/tools")
     tools.add_tool(way)

@@ -99,7 +99,9 @@ def test_a_rotation_overlaps_only_on_request_and_names_the_file_with_the_secret(
         return secret
 
     def statuses(*secrets):
-        return [httpx.get(f"{gateway.node.url}/v1/models", headers=bearer(it), timeout=30).status_code for it in secrets]
+        return [
+            httpx.get(f"{gateway.node.url}/v1/models", headers=bearer(it), timeout=30).status_code for it in secrets
+        ]
 
     console.open(f"keys/{key['id']}")
     console.open_dialog("Rotate")

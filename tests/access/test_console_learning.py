@@ -69,8 +69,8 @@ def test_a_route_is_made_to_learn_and_shows_its_evidence(browser, console, gatew
     console.shows("The router chose small as the cheapest target")
     console.follow("Version 1", ROUTE)
     console.shows("The judge's reply has no list of scores")
-    net = page.locator(".stat", has_text="Net saving").locator("strong").inner_text().replace("$", "")
-    assert abs(Decimal(net) - Decimal(totals["net_saved_usd"])) <= Decimal("0.005")
+    net = page.locator(".stat", has_text="Net loss").locator("strong").inner_text().replace("$", "")
+    assert abs(Decimal(net) + Decimal(totals["net_saved_usd"])) <= Decimal("0.005")
     console.check_accessibility()
 
     viewer = Console(browser, gateway.node.admin_url, by_tab=False)

@@ -14,7 +14,7 @@ from support.command import run
 from support.nodes import Town
 from support.wait import eventually
 
-MARKUP = '<img src=x onerror=alert(1)><b>Read me</b>'
+MARKUP = "<img src=x onerror=alert(1)><b>Read me</b>"
 
 
 @pytest.fixture
@@ -22,7 +22,9 @@ def server(gateway):
     with mcp.Server() as server:
         server.name = unique("wiki")
         server.add_tool("crawl")
-        gateway.admin.call("POST", "/mcp-servers", {"name": server.name, "url": server.url, "price": "0.25", "pin_tools": True})
+        gateway.admin.call(
+            "POST", "/mcp-servers", {"name": server.name, "url": server.url, "price": "0.25", "pin_tools": True}
+        )
         yield server
 
 
@@ -41,7 +43,12 @@ def suggests(console, entry):
 def test_a_new_server_answers_at_the_address_shown_and_its_failure_is_reported(console, gateway, server):
     console.open("mcp")
     console.open_dialog("New MCP server")
-    for label, text in {"Name": "docs", "Address": server.url, "Shared token": "t0ken", "Price per call": "0.01"}.items():
+    for label, text in {
+        "Name": "docs",
+        "Address": server.url,
+        "Shared token": "t0ken",
+        "Price per call": "0.01",
+    }.items():
         console.type(label, text)
     # The name of this tool looks like that of a duration.
     console.type("New name in Prices of single tools", "sleep_ms")
@@ -85,7 +92,9 @@ def test_a_change_is_shown_as_text_and_only_the_reviewed_version_is_approved(con
     assert "send" not in client.tool_names()
 
 
-@pytest.mark.parametrize("kind", ["key", *(pytest.param(it, marks=pytest.mark.campaign) for it in ("team", "organisation"))])
+@pytest.mark.parametrize(
+    "kind", ["key", *(pytest.param(it, marks=pytest.mark.campaign) for it in ("team", "organisation"))]
+)
 def test_removing_the_last_entry_leaves_an_empty_list(console, gateway, server, kind):
     made = gateway.admin.call("POST", f"/{kind}s", {} if kind == "key" else {"name": server.name})
     name = made.get("id", server.name)

@@ -64,15 +64,22 @@ def test_the_official_sdk_finds_the_issuer_logs_in_and_calls_a_tool_as_its_user(
     from mcp.shared.auth import AuthorizationCodeResult, OAuthClientMetadata
 
     exchange_tokens(site, server)
-    url, tool = (f"{site.url}/mcp", f"{server.name}__whoami") if is_merged else (f"{site.url}/mcp/{server.name}", "whoami")
+    url, tool = (
+        (f"{site.url}/mcp", f"{server.name}__whoami") if is_merged else (f"{site.url}/mcp/{server.name}", "whoami")
+    )
     storage, visit = AsyncMock(**{"get_tokens.return_value": None, "get_client_info.return_value": None}), AsyncMock()
 
     async def come_back():
         return AuthorizationCodeResult(**Browser().consent(visit.call_args.args[0], "eve").params)
 
     async def call():
-        auth = OAuthClientProvider(url, OAuthClientMetadata(redirect_uris=[f"{site.url}/agent/callback"]), storage, visit, come_back)
-        async with httpx2.AsyncClient(auth=auth, timeout=60) as http, mcp.Client(streamable_http_client(url, http_client=http)) as client:
+        auth = OAuthClientProvider(
+            url, OAuthClientMetadata(redirect_uris=[f"{site.url}/agent/callback"]), storage, visit, come_back
+        )
+        async with (
+            httpx2.AsyncClient(auth=auth, timeout=60) as http,
+            mcp.Client(streamable_http_client(url, http_client=http)) as client,
+        ):
             return await client.call_tool(tool, {})
 
     assert asyncio.run(call()).content[0].text == "eve"
@@ -135,7 +142,9 @@ def test_the_secret_goes_into_the_form_for_an_issuer_that_refuses_the_header(sit
     def issue(exchange):
         if b"client_secret=" not in exchange.body:
             return exchange.reply(401, {"error": "invalid_client"})
-        exchange.reply(200, {"access_token": site.idp.token(None, aud=server.url, sub="form", scope="tools"), "expires_in": "60"})
+        exchange.reply(
+            200, {"access_token": site.idp.token(None, aud=server.url, sub="form", scope="tools"), "expires_in": "60"}
+        )
 
     server.documents["/token"] = issue
     server.use("client_credentials", **CONFIGURED, token_url=f"{server.origin}/token")
@@ -176,8 +185,14 @@ def test_a_jwt_that_the_issuer_returns_unchanged_is_not_passed_on(site, server):
 
 @pytest.mark.parametrize("client", ["configured", "discovered", "registered"])
 def test_users_log_in_separately_and_concurrent_calls_cause_one_refresh(site, server, client):
-    urls = {"token_url": f"{site.idp.url}/token", "authorization_url": f"{site.idp.url}/auth", "scopes": ["tools", "offline_access"]}
-    server.use("authorization_code", **{"configured": CONFIGURED | urls, "discovered": CONFIGURED, "registered": {}}[client])
+    urls = {
+        "token_url": f"{site.idp.url}/token",
+        "authorization_url": f"{site.idp.url}/auth",
+        "scopes": ["tools", "offline_access"],
+    }
+    server.use(
+        "authorization_code", **{"configured": CONFIGURED | urls, "discovered": CONFIGURED, "registered": {}}[client]
+    )
     ann, bob = server.agent().log_in("ann"), server.agent(site.idp.token("bob@example.com")).log_in("bob")
     assert (ann.everywhere(), bob.everywhere()) == ({"ann"}, {"bob"})
     server.reject_known_tokens()
@@ -354,7 +369,9 @@ def test_a_key_without_a_user_gets_no_link(site, server):
 def test_faulty_metadata_stops_a_login(site, server):
     server.use("authorization_code", **CONFIGURED)
     link, path = server.agent().link(), "/realm/.well-known/openid-configuration"
-    valid = Client.http.get(f"{site.idp.url}/.well-known/openid-configuration").json() | {"issuer": f"{server.origin}/realm"}
+    valid = Client.http.get(f"{site.idp.url}/.well-known/openid-configuration").json() | {
+        "issuer": f"{server.origin}/realm"
+    }
     server.metadata["authorization_servers"] = [valid["issuer"]]
     for document, text in [
         (valid, "Continue to the login"),
@@ -362,7 +379,10 @@ def test_faulty_metadata_stops_a_login(site, server):
         (valid | {"authorization_endpoint": "javascript:void(0)"}, "without https"),
         (valid | {"code_challenge_methods_supported": None}, "PKCE"),
         (valid | {"padding": "x" * (2 << 20)}, "no OAuth metadata"),
-        (lambda it: it.reply(302, headers={"location": f"{site.idp.url}/.well-known/openid-configuration"}), "no OAuth metadata"),
+        (
+            lambda it: it.reply(302, headers={"location": f"{site.idp.url}/.well-known/openid-configuration"}),
+            "no OAuth metadata",
+        ),
     ]:
         server.documents[path] = document
         assert text in Browser().get(link).text

@@ -177,18 +177,22 @@ def test_a_conversation_moves_only_for_quality_or_when_that_pays(route):
 
 
 def test_a_turn_with_other_instructions_or_another_history_is_not_expected_in_the_cache(route):
-    def has_measured_hits(second_system, first_question):
+    def has_measured_hits(second_system, history, session):
         """The provider reports no cached tokens."""
-        session, n_requests = {"x-quorate-session": unique("session")}, route.report()["totals"]["requests"]
+        session = {"x-quorate-session": unique("session")} if session else {}
+        route.admin.call("DELETE", f"/routes/{route.name}")
+        route.set()
         system = unique("document") + " text" * 2_000
-        later = [("system", system + second_system), ("user", first_question), ("assistant", "Done."), ("user", HARD)]
-        for turns in ([("system", system), ("user", HARD)], later):
+        later = [("system", system + second_system), *history, ("user", HARD)]
+        for turns in ([("system", system), ("user", f"{HARD} (with a hint)")], later):
             body = {"model": route.name, "messages": [{"role": role, "content": text} for role, text in turns]}
             content(post(route.cluster.nodes[0], route.key, "/v1/chat/completions", body, session))
-        return any(it["cache_hit_rate"] is not None for it in route.report(requests=n_requests + 2)["targets"])
+        return any(it["cache_hit_rate"] is not None for it in route.report(requests=2)["targets"])
 
     route.strong.prompt_tokens = 2_500
-    assert [has_measured_hits(*it) for it in (("more", HARD), ("", EASY), ("", HARD))] == [False, False, True]
+    history = [("user", HARD), ("assistant", "Done.")]
+    cases = ("more", history), ("", [("user", "An example"), ("assistant", "Done."), *history]), ("", history)
+    assert [has_measured_hits(*it, session) for session in (True, False) for it in cases] == [False, False, True] * 2
 
 
 def test_the_task_is_found_in_the_system_prompt_of_every_api_and_other_traffic_is_unfamiliar(route):

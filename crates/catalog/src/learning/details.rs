@@ -92,7 +92,7 @@ impl LearningDetails {
                     Arc::make_mut(state).upload(true, examples);
                 }
                 if restarts_comparison {
-                    (self.recent.routed, self.recent.control) = Default::default();
+                    self.recent.restart_comparison();
                 }
                 self.coverage.insert(state.latest_number(), coverage);
                 self.coverage.retain(|number, _| state.versions.iter().any(|it| it.number == *number));

@@ -103,6 +103,14 @@ impl Sums {
         *sum = Sum { total: sum.total.saturating_add(total), count: sum.count.saturating_add(count) };
     }
 
+    /// Halves counts, and keeps their means even if they are small.
+    fn halve_means(&mut self, is_meant: impl Fn(Measure, Sum) -> bool) {
+        for (_, sum) in Measure::ALL.into_iter().zip(&mut self.0).filter(|(it, sum)| is_meant(*it, **sum)) {
+            let total = i128::from(sum.total) * i128::from(sum.count / 2) / i128::from(sum.count.max(1));
+            *sum = Sum { total: total as i64, count: sum.count / 2 };
+        }
+    }
+
     fn halve(&mut self, is_meant: impl Fn(Measure, Sum) -> bool) {
         for (_, sum) in Measure::ALL.into_iter().zip(&mut self.0).filter(|(it, sum)| is_meant(*it, **sum)) {
             *sum = Sum { total: sum.total / 2, count: sum.count / 2 };
@@ -156,6 +164,14 @@ impl Observations {
         more.control.iter().for_each(|(group, sums)| self.control.entry(*group).or_default().merge(sums));
     }
 
+    /// Forgets the comparison of bills, with the conversations from before it.
+    pub(super) fn restart_comparison(&mut self) {
+        (self.routed, self.control) = Default::default();
+        for measure in [Measure::Predicted, Measure::Billed, Measure::EstimatedSaving] {
+            self.route.0[measure as usize] = Sum::default();
+        }
+    }
+
     /// Halves the sums that have grown large. Those of a target that is no longer used fade with the others, until
     /// the route tries it again.
     pub(super) fn fade(&mut self) {
@@ -170,7 +186,7 @@ impl Observations {
         let responses = self.targets.values().map(|sums| sums.get(Measure::WithoutUsage).count);
         let is_full = responses.fold(0, i64::saturating_add) > RESPONSES_MAX;
         for sums in self.targets.values_mut() {
-            sums.halve(|it, sum| {
+            sums.halve_means(|it, sum| {
                 if matches!(it, SampledOutput | SampledPrompt) { sum.count > SAMPLES_MAX } else { is_full }
             });
         }

@@ -11,6 +11,8 @@ use std::borrow::Cow;
 const OPENING_TURNS_MAX: usize = 8;
 /// The bytes of each text that identify an opening.
 const OPENING_BYTES: usize = 512;
+/// The bytes that show whether a first question is still the first.
+const START_BYTES: usize = 64;
 /// The encoded bytes that are kept of each end of a long question.
 const END_BYTES: usize = 1_200;
 /// The same for a text that may have a template around its question.
@@ -109,37 +111,42 @@ impl<'a> Conversation<'a> {
         Some(ends(self.latest_text()?, END_BYTES))
     }
 
-    /// Returns all that precedes the user's latest text, still encoded. It is unstable.
+    /// Returns all that precedes an offset of [`Self::last_questions`], still encoded. It is unstable.
     #[doc(hidden)]
     #[must_use]
-    pub fn preamble(&self) -> [&'a [u8]; 3] {
+    pub fn preamble(&self, offset: usize) -> [&'a [u8]; 3] {
         let turns = self.turns.raw().as_bytes();
-        let end = self.latest_text().map_or(0, |text| Node::of_text(text).span(turns).start);
         let system = self.system.raw().as_bytes();
         let first = self.system.items().filter_map(text_of).find(|text| !text.starts_with(BILLING_LINE));
         let start = first.map_or(0, |text| Node::of_text(text).span(system).start);
-        [self.tools.raw().as_bytes(), &system[start..], &turns[..end]]
+        [self.tools.raw().as_bytes(), &system[start..], turns.get(..offset).unwrap_or_default()]
     }
 
-    /// Returns the tools, the system prompt and the last text of the first message, still encoded. It is unstable.
+    /// Returns the tools, the system prompt and what identifies the first message, still encoded. It is unstable.
     #[doc(hidden)]
     #[must_use]
     pub fn instructions(&self) -> [&'a [u8]; 3] {
         let first = self.turns.items().next().map(Turn::of).and_then(|turn| match turn {
-            Turn::System(content) | Turn::User(content) => last_text(content),
+            Turn::System(content) => last_text(content),
+            // A client may add something to its latest question, and keep only the question in its history.
+            Turn::User(content) => {
+                last_text(content).map(|text| &text[..text.floor_char_boundary(START_BYTES)])
+            }
             Turn::Reply | Turn::ToolResult => None,
         });
         [self.tools.raw(), last_text(self.system).unwrap_or_default(), first.unwrap_or_default()]
             .map(str::as_bytes)
     }
 
-    /// Returns the last text of the latest question and that of the one before it, still encoded. It is unstable.
+    /// Returns the last text of the latest question and that of the one before it, still encoded. Each has its
+    /// offset among the turns. It is unstable.
     #[doc(hidden)]
     #[must_use]
-    pub fn last_questions(&self) -> [Option<&'a str>; 2] {
+    pub fn last_questions(&self) -> [Option<(&'a str, usize)>; 2] {
         let mut texts =
             self.user_contents().filter_map(|(content, n_later)| Some((last_text(content)?, n_later)));
-        [0, 1].map(|number| texts.find(|(_, n_later)| *n_later == number).map(|(text, _)| text))
+        let located = |(text, _)| (text, Node::of_text(text).span(self.turns.raw().as_bytes()).start);
+        [0, 1].map(|number| texts.find(|(_, n_later)| *n_later == number).map(located))
     }
 
     /// Returns the user's texts, the latest first. Each has its length, and the number of questions after its own.

@@ -81,8 +81,8 @@ pub struct Progress {
     pub group: Option<Group>,
     /// Whether pacing chose the target.
     pub is_paced: bool,
-    /// The hashes of its instructions and of its question, by which the next turn shows that it repeats them.
-    pub marks: [u32; 2],
+    /// The hashes of its instructions and of its question, and the question's offset. The next turn repeats them.
+    pub marks: [u32; 3],
     /// The prompt tokens since the conversation last needed the best target.
     easy_tokens: u64,
     /// The length of the beginning that every target has in its cache.
@@ -99,6 +99,12 @@ impl Progress {
     #[must_use]
     pub const fn expired(self) -> Self {
         Self { tokens: 0, easy_tokens: 0, shared_tokens: 0, n_uses: 0, ..self }
+    }
+
+    /// Returns a preamble's progress as that of the conversation which has gone on from it.
+    #[must_use]
+    pub const fn continued(self) -> Self {
+        if self.is_busy() { self } else { Self { n_uses: 0, ..self } }
     }
 
     /// Returns whether this is a preamble that so many requests have that they no longer affect each other.

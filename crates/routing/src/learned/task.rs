@@ -101,6 +101,12 @@ impl Task {
         Some(Self { prompt: buckets.with_question(&main.fresh, main.length), earlier, remarks, is_follow_up })
     }
 
+    /// Returns whether it is too short to be a task of its own, unless the router knows it as one.
+    #[must_use]
+    pub const fn is_remark(&self) -> bool {
+        self.prompt.bytes as usize <= REMARK_BYTES_MAX
+    }
+
     /// Returns the task of a single question.
     #[must_use]
     pub fn of_question(text: &str, length: usize) -> Self {

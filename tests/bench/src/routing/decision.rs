@@ -45,7 +45,7 @@ fn decide(
     if turn.is_tool_step {
         return Some(Step::take(costs, Some(Progress::default()), turn, || Group::Routed));
     }
-    black_box((turns.preamble(), turns.last_questions()));
+    black_box(turns.last_questions()[0].map(|(_, offset)| turns.preamble(offset)));
     let task = Task::read((templates, 0), (Some(number), true), turns.system_texts(), turns.user_texts())?;
     let verdict = judge_task(router, Some(coverage), &task, 0);
     black_box(verdict.map(|it| it.good_enough(FLOOR)));

@@ -57,8 +57,9 @@ pub(super) fn decide(
             if task.is_follow_up && text.is_some_and(|it| it.previous_response().is_some()) =>
         {
             let of_task = earlier.map(|it| it.good_enough).unwrap_or_default();
-            let both = predict(services, route, request, task).map_or(of_task, |own| own.paced.and(of_task));
-            Ok(GoodEnough { unpaced: both, paced: both })
+            let own = predict(services, route, request, task).map(|own| own.paced.and(of_task));
+            let both = own.or_else(|| task.is_remark().then_some(of_task));
+            both.map(|both| GoodEnough { unpaced: both, paced: both }).ok_or(RoutingReason::Unfamiliar)
         }
         (Some(task), _) => predict(services, route, request, task).ok_or(RoutingReason::Unfamiliar),
     };

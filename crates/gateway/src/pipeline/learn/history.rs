@@ -29,7 +29,7 @@ pub(super) struct History {
     /// Identifies the conversation on all nodes.
     pub(super) conversation: Option<u64>,
     /// See [`Progress::marks`].
-    pub(super) marks: [u32; 2],
+    pub(super) marks: [u32; 3],
     /// The key and the tokens of a preamble whose progress must be stored.
     preamble: Option<(u64, u64)>,
 }
@@ -54,15 +54,23 @@ impl History {
         let is_tool_step = own.is_some() && turns.ends_with_tool_result();
         let (is_stored, is_long) =
             (turns.previous_response().is_some(), tokens >= Progress::PREAMBLE_TOKENS_MIN);
+        let of_question = |(text, offset): (&str, usize)| [mark(&[text.as_bytes()]), offset as u32];
         // A loop repeats its question, and finding that takes as long as the loop is.
         let [question, previous] = if is_tool_step {
-            [own.map(|it| it.marks[1]); 2]
+            [own.map(|it| [it.marks[1], it.marks[2]]); 2]
         } else {
-            turns.last_questions().map(|it| it.map(|it| mark(&[it.as_bytes()])))
+            turns.last_questions().map(|it| it.map(of_question))
         };
-        let marks = [mark(&turns.instructions()), question.unwrap_or(0)];
-        // Requests may only open alike, or share a session. Changed instructions are a miss in any prompt cache.
-        let own = own.filter(|it| is_stored || previous == Some(it.marks[1]));
+        let [text, offset] = question.unwrap_or_default();
+        let marks = [mark(&turns.instructions()), text, offset];
+        // Requests may only open alike, or share a session. A next turn has the last one's question, or something
+        // in its place. A turn without a text has no question of its own.
+        let follows = |it: &Progress| {
+            previous.is_some_and(|[text, offset]| text == it.marks[1] || offset == it.marks[2])
+                || text == it.marks[1] && tokens > it.tokens
+        };
+        let own = own.filter(|it| is_stored || follows(it));
+        // Changed instructions are a miss in any prompt cache.
         let own = own.map(|it| if is_stored || it.marks[0] == marks[0] { it } else { it.expired() });
         let mut history = Self {
             earlier: own,
@@ -74,10 +82,15 @@ impl History {
             preamble: None,
         };
         let may_share = is_long && !is_tool_step && !is_stored;
-        let Some((key, tokens)) = may_share.then(|| preamble(route, turns)).flatten() else { return history };
+        let preamble = |offset| may_share.then(|| preamble(route, turns, offset)).flatten();
+        let Some((key, tokens)) = preamble(offset) else { return history };
         let shared = recall(key).filter(|(it, _)| it.tokens > 0 && (own.is_none() || it.is_busy()));
         if let Some((progress, _)) = shared {
             (history.earlier, history.is_continued) = (Some(progress), false);
+        } else if own.is_none() {
+            // A client that edits its last question afterwards changes the conversation's name, but not that preamble.
+            let before = previous.and_then(|[_, offset]| recall(preamble(offset)?.0));
+            history.earlier = before.map(|(it, _)| it.continued());
         }
         let is_current = shared.is_some_and(|(it, age)| it.is_busy() && age < BUSY_REFRESH);
         history.preamble = (!history.is_continued && !is_current).then_some((key, tokens));
@@ -102,8 +115,8 @@ pub(super) fn response_key(route: &RouteView, id: &str) -> u64 {
 
 /// Returns the key and the tokens of a preamble that is long enough to be cached. A provider's cache is shared by
 /// all clients.
-fn preamble(route: &RouteView, turns: &Conversation<'_>) -> Option<(u64, u64)> {
-    let parts = turns.preamble();
+fn preamble(route: &RouteView, turns: &Conversation<'_>, offset: u32) -> Option<(u64, u64)> {
+    let parts = turns.preamble(offset as usize);
     let tokens = (parts.iter().map(|part| part.len()).sum::<usize>() / BYTES_PER_TOKEN) as u64;
     (tokens >= Progress::PREAMBLE_TOKENS_MIN).then(|| (hint_key((&route.id, parts.map(excerpt))), tokens))
 }
