@@ -157,7 +157,7 @@ fn combined(input: Input<'_>, Range { start, end }: Range<usize>) -> Decided<Opt
     if !option.contains('b') || !belongs_to(&["htpasswd", "mosquitto_passwd"]) {
         return Ok(None);
     }
-    // The file is optional, and `-C` has a value, so the password is told by being last.
+    // The file is optional, and `-C` has a value, so the password is the last operand.
     let Some(mut last) = nth_operand(input, end, 1)? else { return Ok(None) };
     for _ in 0..2 {
         let Some(next) = next_operand(input, last.end)? else { break };

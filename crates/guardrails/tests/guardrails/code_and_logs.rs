@@ -1,6 +1,6 @@
 //! The built-in detectors on what agents read: source code, settings, logs and tables.
 
-use crate::marked_cases::{check, streamed, unmarked};
+use crate::marked_cases::{check, spliced, streamed, unmarked};
 use crate::{filtered, rule, screen, spec};
 use proptest::prelude::*;
 use proptest::test_runner::{RngAlgorithm, TestRng};
@@ -242,16 +242,7 @@ fn spliced_text() -> impl Strategy<Value = String> {
     let joints = ["", "", " ", "\n", "\\n", ",", "\"", "é", "\u{a0}", "%", "[A_", &"~".repeat(2_030)]
         .map(String::from)
         .to_vec();
-    let part = (
-        prop::sample::select(texts),
-        prop_oneof![Just(0), 0..80_usize],
-        1..160_usize,
-        prop::sample::select(joints),
-    )
-        .prop_map(|(text, start, length, joint)| {
-            text.chars().skip(start).take(length).collect::<String>() + &joint
-        });
-    prop::collection::vec(part, 1..6).prop_map(|parts| parts.concat())
+    spliced(texts, joints)
 }
 
 proptest! {

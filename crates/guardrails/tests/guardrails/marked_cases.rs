@@ -1,6 +1,7 @@
 //! Checks texts in which what must be masked is marked as `«LABEL value»`.
 
 use crate::{filtered, screen};
+use proptest::prelude::*;
 use quorate_dialect::content::Filter;
 use quorate_guardrails::{Progress, Rule};
 
@@ -40,4 +41,13 @@ pub(crate) fn check(rules: &[Rule], cases: &[impl AsRef<str>]) {
     };
     let mistakes: Vec<_> = cases.iter().map(|case| unmarked(case.as_ref())).filter_map(mistake).collect();
     assert!(mistakes.is_empty(), "{}", mistakes.join("\n"));
+}
+
+/// Returns random parts of the texts, each followed by one of the joints.
+pub(crate) fn spliced(texts: Vec<String>, joints: Vec<String>) -> impl Strategy<Value = String> {
+    let [texts, joints] = [texts, joints].map(prop::sample::select);
+    let part = (texts, prop_oneof![Just(0), 0..80_usize], 1..160_usize, joints).prop_map(
+        |(text, start, length, joint)| text.chars().skip(start).take(length).collect::<String>() + &joint,
+    );
+    prop::collection::vec(part, 1..6).prop_map(|parts| parts.concat())
 }

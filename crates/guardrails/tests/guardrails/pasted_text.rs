@@ -1,6 +1,6 @@
 //! The built-in detectors on what people paste: commands, connection strings, deployment files and sentences.
 
-use crate::marked_cases::{check, streamed, unmarked};
+use crate::marked_cases::{check, spliced, streamed, unmarked};
 use crate::{filtered, rule, screen};
 use proptest::prelude::*;
 use quorate_dialect::content::{Filter, rewrite_request};
@@ -286,12 +286,7 @@ fn spliced_text() -> impl Strategy<Value = String> {
     let texts: Vec<_> = cases.iter().flat_map(|case| <[String; 2]>::from(unmarked(case))).collect();
     let joints =
         ["", "", " ", "\n", "\\", "\"", "é", "密", ":", "@", "[A_", &"a".repeat(120), &"~".repeat(2_030)];
-    let joints = prop::sample::select(joints.map(String::from).to_vec());
-    let part = (prop::sample::select(texts), prop_oneof![Just(0), 0..60_usize], 1..100_usize, joints)
-        .prop_map(|(text, start, length, joint)| {
-            text.chars().skip(start).take(length).collect::<String>() + &joint
-        });
-    prop::collection::vec(part, 1..6).prop_map(|parts| parts.concat())
+    spliced(texts, joints.map(String::from).to_vec())
 }
 
 proptest! {
