@@ -30,8 +30,7 @@ def test_an_outdated_tally_is_not_believed(tmp_path, providers):
             key = node.admin.key(budgets=[{"unit": "tokens", "limit": 100_000}])
             budget = node.admin.budget_of(key)
             node.chat(key["secret"]).raise_for_status()
-            (tally,) = Path(memory).glob("*.tally")
-            old = tally.read_bytes()
+            old = {lane: lane.read_bytes() for lane in Path(memory).glob("*.tally")}
             node.chat(key["secret"]).raise_for_status()
             eventually(lambda: node.admin.explain(budget)["used"] == provider.billed_tokens(), what="the report")
             provider.behave(hang=True)
@@ -39,7 +38,8 @@ def test_an_outdated_tally_is_not_believed(tmp_path, providers):
                 pool.submit(node.chat, key["secret"])
             eventually(lambda: len(provider.entries()) == 6, what="four requests in flight")
             process.kill()
-            tally.write_bytes(old)
+            for lane, content in old.items():
+                lane.write_bytes(content)
             process = file.start()
             file.wait_for(process, "/readyz")
             assert node.admin.explain(budget)["used"] >= provider.billed_tokens(), "G1: requests in flight are charged"

@@ -229,8 +229,7 @@ def test_without_its_tally_a_node_is_charged_more_but_within_its_grant_and_warns
     held = Decimal(node.admin.explain(budget)["granted"])
 
     node.process.kill()
-    (tally,) = runtime_dir.iterdir()
-    tally.unlink()
+    min(runtime_dir.iterdir()).unlink()  # One missing lane is enough.
     node.start()
 
     charged = eventually(lambda: lines_of(node.admin, budget)["crash_charged"], what="a crash charge")

@@ -76,7 +76,7 @@ fn load_tally(shared: &Shared) -> Option<FinalTally> {
         wallet.discard_tally();
         return None;
     }
-    FinalTally::decode(&shared.tally_store.get()?.load()?)
+    FinalTally::load(&**shared.tally_store.get()?)
 }
 
 /// Loads the node's overspend, and drops that of deleted budgets.

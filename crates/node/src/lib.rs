@@ -29,8 +29,8 @@ mod price_download;
 mod recover_admin_key;
 mod response_cache_wiring;
 mod seen_objects;
+mod tally_file;
 mod tasks;
-mod wallet_tally_file;
 
 pub use background::log_time_ticker::run_log_ticker;
 pub use clock::SystemClock;

@@ -76,7 +76,6 @@
 //! request is sent.
 
 mod background_queue;
-mod crash_surviving_spend_tally;
 mod demand_meter;
 mod deprecated_rust_aliases;
 mod grant_policy;
@@ -90,11 +89,11 @@ mod request_queue;
 mod reservation;
 mod reserve_errors;
 mod session_lifecycle_state;
+mod tally;
 mod wallet;
 mod window_account;
 
 pub use background_queue::{BackgroundQueue, Demand, Turn};
-pub use crash_surviving_spend_tally::{FinalTally, TallyStore};
 #[doc(hidden)]
 pub use deprecated_rust_aliases::{Marked, Marks, Speech, Withheld};
 pub use limit_load::LimitLoad;
@@ -103,6 +102,7 @@ pub use per_request_charge_receipt::{Receipt, ReceiptLine};
 pub use request_cost::{Charge, Cost, Need};
 pub use reservation::{Overrun, Reservation};
 pub use reserve_errors::{Cause, Refusal, ReserveError};
+pub use tally::{FinalTally, TallyStore};
 pub use wallet::{DirectMessage, JournalBatch, SyncMessage, Wallet};
 pub use window_account::journaled_spend_watermark::WatermarkWrite;
 pub use window_account::{Account, Statement};

@@ -2,7 +2,7 @@
 //!
 //! A request can outlive its session. Its account then still knows that the session has ended.
 
-use crate::crash_surviving_spend_tally::Tally;
+use crate::tally::Tally;
 use std::sync::atomic::{AtomicU8, Ordering};
 
 /// The stage of a session. It only advances.

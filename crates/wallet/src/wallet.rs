@@ -54,11 +54,11 @@ const FORGOTTEN_MAX: usize = 5_000;
 /// The other locks are leaves, and no lock is taken while one is held: `recalled`, `deleted`, `recent`, `reserves`,
 /// `next_windows.upcoming`, an account's `balances`, and the locks of the tally, [`Overdrafts`] and a [`Receipt`](crate::Receipt). The
 /// one exception is `Account::following`, which locks a new account that is not yet shared and then its
-/// predecessor. The tally calls its [`TallyStore`](crate::TallyStore) under its lock, so a store must not
+/// predecessor. The tally calls its [`TallyStore`](crate::TallyStore) under a lane's lock, so a store must not
 /// call the wallet.
 ///
-/// A successful [`Wallet::reserve`] normally takes only a shard's read lock per budget and then the tally's
-/// lock, one at a time. It takes `queue` and a shard's write lock only to roll a window.
+/// A successful [`Wallet::reserve`] normally takes only a shard's read lock per budget and then that of its thread's
+/// lane of the tally, one at a time. It takes `queue` and a shard's write lock only to roll a window.
 #[derive(Debug)]
 pub struct Wallet {
     session: SessionId,

@@ -16,10 +16,10 @@ mod grant_targets;
 pub(crate) mod journaled_spend_watermark;
 pub(crate) mod usual_request_size;
 
-use crate::crash_surviving_spend_tally::Totals;
 use crate::demand_meter::DemandMeter;
 use crate::grant_policy::GrantPolicy;
 use crate::session_lifecycle_state::SessionState;
+use crate::tally::Totals;
 use crate::window_account::adaptive_grant_size::SliceSizer;
 use crate::window_account::usual_request_size::UsualSize;
 use crossbeam::utils::CachePadded;

@@ -5,7 +5,7 @@ use crate::config::cluster_section::{self, ClusterSettings, dialled_address};
 use crate::config::collect_all_problems::Problems;
 use crate::config::file_format::{self, ApplySettings, Config, DEFAULT_ELECTION_MS};
 use crate::config::memory_and_connection_limits::Capacity;
-use crate::wallet_tally_file::require_tmpfs;
+use crate::tally_file::require_tmpfs;
 use crate::{AlertSettings, InitialState, RecordSettings, SecuritySettings, environment, logging};
 use quorate_catalog::BaseUrl;
 use quorate_catalog::internal::ListedOptions;

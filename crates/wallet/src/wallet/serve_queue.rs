@@ -34,6 +34,7 @@ impl Wallet {
             self.accounts_for_queue(charge.budget).for_each(|account| account.release_designated(id));
             self.set_waiting(&queue, charge.budget);
         }
+        drop(queue);
         request.into_reservation().cancel();
         true
     }
@@ -97,6 +98,7 @@ impl Wallet {
         queue.requests = left;
         touched.append(&mut queue.budgets());
         touched.into_iter().for_each(|budget| self.set_waiting(&queue, budget));
+        drop(queue);
         let served = Vec::into_iter(served).map(|request| (request.id, request.into_reservation()));
         served.inspect(|(_, reservation)| reservation.update_tally()).collect()
     }

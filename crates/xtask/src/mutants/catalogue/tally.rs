@@ -2,7 +2,7 @@
 
 use crate::mutants::mutation::{Edit, Mutation};
 
-const CRASH_TALLY: &str = "crates/wallet/src/crash_surviving_spend_tally.rs";
+const CRASH_TALLY: &str = "crates/wallet/src/tally.rs";
 const OVERSPENT: &[&str] = &["G1", "I3", "I12"];
 
 pub(super) const MUTATIONS: &[Mutation] = &[

@@ -8,13 +8,16 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 /// The `f_type` of a tmpfs.
 const TMPFS_MAGIC: u32 = 0x0102_1994;
 /// Enough for about a thousand requests between two rewrites.
 const SPARE_BYTES: usize = 256 << 10;
+/// With more cores, threads share lanes. All lanes together then take about 8 MiB.
+const LANES_MAX: usize = 32;
 
-/// The tally of one node. Its writer holds a lock on the file, which ends with the process.
+/// A lane of one node's tally. Its writer holds a lock on the file, which ends with the process.
 #[derive(Debug)]
 pub(crate) struct TallyFile {
     path: PathBuf,
@@ -112,6 +115,16 @@ impl TallyStore for TallyFile {
 
     fn spare_bytes(&self) -> usize {
         SPARE_BYTES
+    }
+
+    /// The kernel locks a file for each write, so each worker thread needs its own.
+    fn n_lanes(&self) -> usize {
+        std::thread::available_parallelism().map_or(1, usize::from).min(LANES_MAX)
+    }
+
+    fn lane(&self, number: usize) -> Option<Arc<dyn TallyStore>> {
+        let path = self.path.with_extension(format!("{number}.tally"));
+        Some(Arc::new(Self { path, file: Mutex::new(None) }))
     }
 }
 
