@@ -1,7 +1,7 @@
 //! Guardrails: the detectors that screen requests and responses, and their actions.
 
 use crate::options::ObjectOptions;
-use crate::options_as_fields::add_service_options_to_schema;
+use crate::options_as_fields::{OptionKind, add_service_options_to_schema};
 use crate::{Fraction, Object, ObjectId, Text};
 use quorate_domain::{Name, Span};
 use schemars::JsonSchema;
@@ -220,10 +220,10 @@ impl GuardrailSpec {
     /// The kind is built in, and an option is set.
     #[doc(hidden)]
     pub fn check_options(&self, options: &ObjectOptions) -> Result<(), String> {
-        if self.kind.is_external() || options.is_empty() {
+        let Some(field) = OptionKind::Absent.foreign_option(options).filter(|_| !self.kind.is_external())
+        else {
             return Ok(());
-        }
-        let field = if options.region.is_some() { "region" } else { "zero_retention" };
+        };
         Err(format!(
             "the kind {} takes no `{field}`, because it calls no service",
             serde_json::json!(self.kind)

@@ -49,6 +49,10 @@ pub struct ObjectOptions {
     /// `docs/mcp.md#tell-a-server-who-calls`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub send_caller: Option<bool>,
+    /// Whether the guardrail's service gets only the messages of a request that it has not passed before. It then
+    /// judges them without the rest of the conversation. See `docs/guardrails.md#earlier-turns`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub only_new_messages: Option<bool>,
 }
 
 /// The service that issues a mail server's tokens. It is written as `"google"` or `{"entra": {}}`.

@@ -62,7 +62,7 @@ pub struct ListedOptions {
 
 impl OptionKind {
     /// The options of a guardrail.
-    pub const SERVICE: Self = Self::Object(&["region", "zero_retention"]);
+    pub const SERVICE: Self = Self::Object(&["region", "zero_retention", "only_new_messages"]);
     /// The options of an MCP server.
     pub const MCP_SERVER: Self = Self::Object(&["region", "zero_retention", "send_caller"]);
     /// The options of a provider.

@@ -8,9 +8,11 @@ mod cacheable_response;
 mod canonical_hash;
 mod chat_view;
 mod conversation;
+mod delta_shape;
 mod embedding_inputs;
 mod exempt_fields;
 mod filter_json_values;
+pub(crate) mod hashed_request;
 mod hidden_turns;
 mod json_events;
 mod json_string;
@@ -20,7 +22,7 @@ mod output_items;
 mod question_and_answer;
 mod repeated_spans;
 mod request_editor;
-mod rewrite_body;
+pub(crate) mod rewrite_body;
 mod rewrite_stream;
 mod signed_reasoning;
 mod stream_deltas;
@@ -43,8 +45,6 @@ pub use request_editor::{Author, RequestEditor};
 pub use rewrite_body::{
     NotJson, has_token_input, rewrite_request, rewrite_response, rewrite_value, wants_raw_output,
 };
-#[doc(hidden)]
-pub use rewrite_body::{RequestPart, rewrite_parts};
 pub use rewrite_stream::StreamRewriter;
 pub use signed_reasoning::{RequestText, discard_reasoning};
 pub use text_filter_trait::{Filter, WholeTexts};

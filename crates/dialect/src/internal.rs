@@ -16,7 +16,9 @@ pub use crate::clients::gemini::interaction::{Interaction, InteractionTarget};
 pub use crate::clients::mixed_chat::MixedChat;
 pub use crate::clients::mixed_chat::free_text_calls::FreeTextCalls;
 pub use crate::content::cacheable_request::has_side_effects;
+pub use crate::content::hashed_request::HashedRequest;
 pub use crate::content::named_models::named_models;
+pub use crate::content::rewrite_body::{RequestPart, rewrite_parts, wants_raw_output_in};
 pub use crate::jobs::batch_entry::{
     BatchEntry, END_USER_FIELDS, limit_name, on_one_line, with_model, with_output_limit, with_vendor_fields,
     without_output_limit,

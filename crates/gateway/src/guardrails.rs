@@ -3,6 +3,7 @@
 mod call_service;
 mod compiled;
 mod document;
+mod new_messages;
 mod remembered;
 mod screen_stream;
 mod select_for_request;
@@ -11,7 +12,8 @@ mod send_calls;
 pub(crate) use call_service::{External, blocked};
 pub(crate) use compiled::Detectors;
 pub(crate) use document::Document;
-pub(crate) use remembered::Remembered;
+pub(crate) use new_messages::EarlierTurns;
+pub(crate) use remembered::{Remembered, salt_of};
 pub(crate) use screen_stream::ExternalStream;
 pub(crate) use select_for_request::{
     attached, attached_with, placeholders_of, refuse_unscreened, requested_in_header,

@@ -82,7 +82,7 @@ pub(crate) async fn serve_inference(
         Err(error) => return responder.respond(finish(exchange, error.into())).await,
     };
     responder.enable_keep_alive(limits, &mut request);
-    responder.capture_bodies(&mut exchange, &request);
+    responder.capture_bodies(&services, &mut exchange, &mut request);
     let (fill, early_outcome) = match cache::look_up(&services, &endpoint, &mut exchange, &mut request).await
     {
         Ok(Cached::Miss(fill)) => (fill, None),

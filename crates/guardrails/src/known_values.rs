@@ -6,10 +6,12 @@
 //! A value is replaced only after the first occurrence of its placeholder. So a new turn changes no earlier text, and
 //! the provider's prompt cache still hits.
 
+use crate::memory::Memory;
 use crate::placeholders::Placeholders;
-use aho_corasick::{AhoCorasick, AhoCorasickKind, MatchKind};
+use crate::search::Search;
 use bytes::Bytes;
-use quorate_dialect::content::{Filter, WholeTexts, rewrite_parts};
+use quorate_dialect::content::{Filter, WholeTexts};
+use quorate_dialect::internal::{HashedRequest, RequestPart, rewrite_parts};
 use quorate_dialect::wire::JsonBody;
 use std::ops::{Range, RangeInclusive};
 
@@ -40,12 +42,12 @@ impl Placeholders {
     pub fn hider(&self) -> impl Filter + '_ {
         let pairs: Vec<_> =
             self.pairs().filter(|it| VALUE_BYTES.contains(&it.1.len())).take(VALUES_MAX).collect();
-        let search = search_for(pairs.iter().map(|it| it.1));
+        let search = Search::new(pairs.iter().map(|it| it.1));
         let replace = WholeTexts::new(move |text: &str, out: &mut String| {
             let mut copied = 0;
-            for found in search.find_iter(text).filter(|it| stands_alone(text, it.range())) {
-                out.extend([&text[copied..found.start()], pairs[found.pattern().as_usize()].0]);
-                copied = found.end();
+            for (index, range) in search.matches_in(text).filter(|it| stands_alone(text, it.1.clone())) {
+                out.extend([&text[copied..range.start], pairs[index].0]);
+                copied = range.end;
             }
             out.push_str(&text[copied..]);
         });
@@ -55,69 +57,89 @@ impl Placeholders {
     /// Returns a screened request with placeholders for the remaining occurrences of their values.
     #[must_use]
     pub fn replace_known_values(&self, screened: &Bytes) -> Bytes {
-        if self.is_empty() {
-            screened.clone()
-        } else {
-            self.replace_known_values_in(&JsonBody::new(screened.clone()))
-        }
+        let Some(mut values) = KnownValues::of(self) else { return screened.clone() };
+        rewrite_parts(&JsonBody::new(screened.clone()), |part| _ = values.replace_in(part)).bytes().clone()
     }
 
-    /// Does the same for a body that has an index. It is unstable.
+    /// Does the same, and skips the parts in which it has found none of these values before. It is unstable.
     #[doc(hidden)]
     #[must_use]
-    pub fn replace_known_values_in(&self, screened: &JsonBody) -> Bytes {
+    pub fn replace_known_values_in(&self, screened: HashedRequest, memory: Option<&Memory>) -> HashedRequest {
+        let Some(mut values) = KnownValues::of(self) else { return screened };
+        let salt = screened.salt(values.texts().chain(["known values"]).map(str::as_bytes));
+        screened.rewrite(|hash, part| {
+            if memory.is_some_and(|memory| memory.is_clean(hash ^ salt)) {
+                return false;
+            }
+            let is_edited = values.replace_in(part);
+            memory.filter(|_| is_edited.is_none()).inspect(|memory| memory.add_clean(hash ^ salt));
+            is_edited == Some(true)
+        })
+    }
+}
+
+/// The search for the values of one request.
+struct KnownValues<'a> {
+    /// Each placeholder with its value.
+    pairs: Vec<(&'a str, &'a str)>,
+    seen: Vec<Seen>,
+    search: Search<'a>,
+    /// A part can hold a text only if it has the text's plain characters, or an escape that stands for any.
+    may_hold: Search<'a>,
+}
+
+impl<'a> KnownValues<'a> {
+    /// Returns `None` if there is nothing to search for.
+    fn of(placeholders: &'a Placeholders) -> Option<Self> {
         let is_searched = |value: &str| {
             VALUE_BYTES.contains(&value.len())
                 && !DEFAULT_PASSWORDS.split(' ').any(|it| it.eq_ignore_ascii_case(value))
         };
         let (mut seen, mut pairs) = (Vec::new(), Vec::new());
-        for (age, pair) in self.pairs().enumerate().filter(|(_, pair)| is_searched(pair.1)).take(VALUES_MAX) {
+        let searched = placeholders.pairs().enumerate().filter(|(_, pair)| is_searched(pair.1));
+        for (age, pair) in searched.take(VALUES_MAX) {
             // Hidden turns may have used a word in its ordinary sense.
-            let is_known = age < self.inherited().len() && !is_plain_word(pair.1);
+            let is_known = age < placeholders.inherited().len() && !is_plain_word(pair.1);
             seen.push(if is_known { Seen::Placeholder } else { Seen::Nothing });
             pairs.push(pair);
         }
-        if pairs.is_empty() {
-            return screened.bytes().clone();
-        }
+        pairs.first()?;
         let texts = || pairs.iter().flat_map(|pair| <[&str; 2]>::from(*pair));
-        // A part can hold a text only if it has the text's plain characters, or an escape that stands for any.
         let (search, may_hold) =
-            (search_for(texts()), search_for(texts().map(longest_plain_run).chain(["\\u"])));
+            (Search::new(texts()), Search::new(texts().map(longest_plain_run).chain(["\\u"])));
+        Some(Self { pairs, seen, search, may_hold })
+    }
+
+    fn texts(&self) -> impl Iterator<Item = &'a str> {
+        self.pairs.iter().flat_map(|pair| <[&str; 2]>::from(*pair))
+    }
+
+    /// Returns whether it has edited a part, or `None` if that has no value and no placeholder.
+    fn replace_in(&mut self, part: RequestPart<'_, '_>) -> Option<bool> {
+        self.may_hold.matches_in(part.json()).next()?;
+        let mut has_any = false;
         let replace = WholeTexts::new(|text: &str, out: &mut String| {
             let mut copied = 0;
-            for found in search.find_iter(text) {
-                let (index, is_value) = (found.pattern().as_usize() / 2, found.pattern().as_usize() % 2 == 1);
-                let (placeholder, value) = pairs[index];
-                match seen[index] {
-                    Seen::Nothing if !is_value => seen[index] = Seen::Placeholder,
-                    _ if !is_value || !stands_alone(text, found.range()) => {}
-                    Seen::Nothing if is_plain_word(value) => seen[index] = Seen::Word,
+            for (pattern, range) in self.search.matches_in(text) {
+                let ((placeholder, value), is_value) = (self.pairs[pattern / 2], pattern % 2 == 1);
+                let seen = &mut self.seen[pattern / 2];
+                has_any = true;
+                match seen {
+                    Seen::Nothing if !is_value => *seen = Seen::Placeholder,
+                    _ if !is_value || !stands_alone(text, range.clone()) => {}
+                    Seen::Nothing if is_plain_word(value) => *seen = Seen::Word,
                     Seen::Nothing | Seen::Word => {}
                     Seen::Placeholder => {
-                        out.extend([&text[copied..found.start()], placeholder]);
-                        copied = found.end();
+                        out.extend([&text[copied..range.start], placeholder]);
+                        copied = range.end;
                     }
                 }
             }
             out.push_str(&text[copied..]);
         });
-        let mut replace = replace.decoding_json(true);
-        let replaced = rewrite_parts(screened, |part| {
-            if may_hold.is_match(part.json()) {
-                part.rewrite(&mut replace);
-            }
-        });
-        replaced.bytes().clone()
+        let is_edited = part.rewrite(&mut replace.decoding_json(true));
+        (has_any || is_edited).then_some(is_edited)
     }
-}
-
-fn search_for<'a>(texts: impl Iterator<Item = &'a str>) -> AhoCorasick {
-    AhoCorasick::builder()
-        .match_kind(MatchKind::LeftmostLongest)
-        .kind(Some(AhoCorasickKind::ContiguousNFA))
-        .build(texts)
-        .expect("the patterns are within the automaton's limits")
 }
 
 /// Returns the longest run of characters that JSON has no short escape for.

@@ -3,16 +3,18 @@
 //! A [`Screen`] runs the built-in [`Detector`]s as a filter of [`quorate_dialect::content`], on whole texts and on
 //! streams alike. [`service`] has the requests and responses of external guardrails.
 
-mod clean_parts;
 mod detector;
 mod edited_reasoning;
 mod findings;
 #[doc(hidden)]
 pub mod internal;
 mod known_values;
+mod memory;
 mod placeholders;
 mod run_builtin_guardrails;
+mod search;
 pub mod service;
+mod tape;
 
 pub use detector::{Detector, PII_ENTITIES, pii_entities, validate};
 pub use findings::{Effect, Finding, Findings};

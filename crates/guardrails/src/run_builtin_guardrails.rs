@@ -7,9 +7,12 @@ use crate::detector::Detector;
 use crate::detector::masks::{is_in_mask, open_mask};
 use crate::detector::scan::{Cursor, Input, LOOK_BEHIND, Match};
 use crate::findings::{Effect, Findings};
+use crate::memory::Memory;
 use crate::placeholders::Placeholders;
+use crate::tape::{Found, Tape};
 use quorate_catalog::GuardrailAction;
 use quorate_dialect::content::Filter;
+use quorate_dialect::internal::HashedRequest;
 use quorate_domain::Name;
 use std::cmp::Reverse;
 use std::ops::Range;
@@ -34,6 +37,9 @@ pub struct Rule {
 pub struct Screen {
     rules: Vec<Rule>,
     n_matches: usize,
+    tape: Tape,
+    /// The number of the current text, within its part.
+    n_texts: usize,
     /// What was found so far. After a block, the filter's output must not be sent.
     pub findings: Findings,
     /// The values that were pseudonymized.
@@ -66,7 +72,7 @@ impl Screen {
     /// Creates a screen that applies these rules together.
     #[must_use]
     pub fn new(rules: Vec<Rule>, placeholders: Placeholders) -> Self {
-        Self { rules, n_matches: 0, findings: Findings::default(), placeholders }
+        Self { rules, placeholders, ..Self::default() }
     }
 
     /// Returns whether it has no rules.
@@ -108,13 +114,58 @@ impl Screen {
         matches
     }
 
-    pub(crate) const fn n_matches(&self) -> usize {
-        self.n_matches
+    /// Filters a request as [`quorate_dialect::content::rewrite_request`] does, and scans only the parts that are not in
+    /// the memory. The salt beside it must identify the version of each rule. It is unstable.
+    #[doc(hidden)]
+    pub fn screen_parts(
+        &mut self,
+        request: &HashedRequest,
+        memory: Option<(&Memory, u128)>,
+    ) -> HashedRequest {
+        request.rewrite(|hash, part| {
+            let Some((memory, key)) = memory.map(|(memory, salt)| (memory, hash ^ salt)) else {
+                return part.rewrite(self);
+            };
+            if memory.is_clean(key) {
+                return false;
+            }
+            self.tape = memory.findings(key).map_or(Tape::Recording(Vec::new()), Tape::Replaying);
+            (self.n_texts, self.n_matches) = (0, 0);
+            let is_edited = part.rewrite(self);
+            match std::mem::take(&mut self.tape) {
+                Tape::Recording(_) if !is_edited && self.n_matches == 0 => memory.add_clean(key),
+                Tape::Recording(found) => memory.add_findings(key, found.into()),
+                Tape::Replaying(_) | Tape::Off => {}
+            }
+            is_edited
+        })
     }
 
-    /// Advances every scanner. Returns the position up to which no further match can start.
+    /// Finds the matches in the text so far. Returns the position up to which no further one can start.
     fn scan(&mut self, text: &str, is_end: bool, progress: &mut Progress) -> usize {
-        let (mut decided, mut slot) = (text.len(), 0);
+        // A text that comes in chunks is not on the tape.
+        let is_whole = is_end && progress.cursors.is_empty();
+        self.n_texts += 1;
+        let (all, decided) = match self.tape.replay(self.n_texts).filter(|_| is_whole) {
+            Some(all) => (all, text.len()),
+            None => self.advance_scanners(text, is_end, progress),
+        };
+        for found in all {
+            if is_whole {
+                self.tape.record(&found);
+            }
+            let Rule { name, action, detector } = &self.rules[found.rule];
+            self.n_matches += 1;
+            self.findings.note(name, Effect::of(*action), found.found.label.or(Some(&detector.label)));
+            if *action != GuardrailAction::Observe {
+                progress.matches.push((found.found, found.rule));
+            }
+        }
+        decided.max(progress.sent)
+    }
+
+    fn advance_scanners(&self, text: &str, is_end: bool, progress: &mut Progress) -> (Vec<Found>, usize) {
+        let (mut all, mut decided, mut slot) = (Vec::new(), text.len(), 0);
         // Scanners see a mask only when it is complete, so that a match within it can be told.
         let text = if is_end { text } else { &text[..open_mask(text.as_bytes()).unwrap_or(text.len())] };
         for (index, rule) in self.rules.iter().enumerate() {
@@ -122,17 +173,8 @@ impl Screen {
                 let skipped = if scanner.reads_field_names() { 0 } else { progress.context };
                 let mut report = |Match { range, label }| {
                     let range = range.start + skipped..range.end + skipped;
-                    if range.start < progress.context || is_in_mask(text, &range) {
-                        return;
-                    }
-                    self.n_matches += 1;
-                    self.findings.note(
-                        &rule.name,
-                        Effect::of(rule.action),
-                        label.or(Some(&rule.detector.label)),
-                    );
-                    if rule.action != GuardrailAction::Observe {
-                        progress.matches.push((Match { range, label }, index));
+                    if range.start >= progress.context && !is_in_mask(text, &range) {
+                        all.push(Found { text: self.n_texts, rule: index, found: Match { range, label } });
                     }
                 };
                 if !is_end && slot == progress.cursors.len() {
@@ -150,7 +192,7 @@ impl Screen {
                 slot += 1;
             }
         }
-        decided.max(progress.sent)
+        (all, decided)
     }
 
     /// Sends the text up to `decided`, or up to the match that reaches beyond it.

@@ -12,6 +12,7 @@
 
 mod batch;
 mod bodies;
+mod body_frames;
 mod candidate_rows;
 mod checked_files;
 mod directory;
@@ -36,6 +37,7 @@ mod tests;
 mod transfer;
 mod writer;
 
+pub use body_frames::Turn;
 pub(crate) use file_names::{FileId, FileName, SpendFile};
 pub use handle::Store;
 pub(crate) use local_queries::Partial;

@@ -65,6 +65,11 @@ pub(crate) struct GuardrailFields {
     /// `-` holds a stream back until its end, which is the default.
     #[arg(long, value_name = "CHARS", value_parser = count_or_dash, help_heading = "External services")]
     stream_window_chars: Option<Value>,
+    /// Whether the service gets only the messages that it has not passed before.
+    ///
+    /// It then judges them without the rest of the conversation.
+    #[arg(long, value_name = "BOOL", help_heading = "External services")]
+    only_new_messages: Option<bool>,
     /// The language of texts, for Presidio.
     ///
     /// The default is en.
@@ -117,6 +122,7 @@ impl Fields for GuardrailFields {
             .with("timeout_ms", self.timeout)
             .with("fail_open", self.fail_open)
             .with("stream_window_chars", self.stream_window_chars.clone())
+            .with("only_new_messages", self.only_new_messages)
             .with("language", self.language.clone())
             .with("score_min", self.score_min.clone())
             .with("model", self.model.clone())

@@ -2,6 +2,7 @@
 
 use super::text_fields::{is_string, parse};
 use crate::api_and_operation_enums::client_api::ClientApi;
+use crate::wire::JsonBody;
 use crate::wire::editable_json::Json;
 use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::json_scan::nests_too_deep;
@@ -30,6 +31,16 @@ impl<'a> RequestEditor<'a> {
         // A body that nests too deeply has no estimate of its memory, and its decoder rejects it.
         let is_editable = || parse(body).is_some_and(|root| root.is_object() && !nests_too_deep(root.raw()));
         (names.iter().any(is_named) && is_editable()).then(|| Self(Json::of(body)))
+    }
+
+    /// Opens a body that has an index, if it is an object with one of these fields. It is unstable.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn for_fields_in(body: &'a JsonBody, names: &[&str]) -> Option<Self> {
+        let has_any = body.is_valid()
+            && names.iter().any(|name| body.may_have_field(name))
+            && body.root().fields().any(|(name, _)| names.contains(&&*name));
+        has_any.then(|| Self(Json::of_node(body.root())))
     }
 
     /// Returns the JSON text of a field, unless it is missing or `null`.

@@ -21,8 +21,7 @@ pub fn rewrite_request(body: &Bytes, filter: &mut impl Filter) -> Bytes {
     apply_edits(body, edits)
 }
 
-/// Offers each message and each other field of a request to `visit`, which may filter or skip it. It is unstable.
-#[doc(hidden)]
+/// Offers each message and each other field of a request to `visit`, which may filter or skip it.
 pub fn rewrite_parts(body: &JsonBody, mut visit: impl FnMut(RequestPart<'_, '_>)) -> JsonBody {
     let mut edits = Vec::new();
     for part in request_parts(body.root()) {
@@ -31,8 +30,7 @@ pub fn rewrite_parts(body: &JsonBody, mut visit: impl FnMut(RequestPart<'_, '_>)
     body.edited(edits)
 }
 
-/// A part of a request that [`rewrite_parts`] offers. It is unstable.
-#[doc(hidden)]
+/// A part of a request that [`rewrite_parts`] offers.
 pub struct RequestPart<'a, 'b> {
     part: Part<'a>,
     body: &'a [u8],
@@ -40,12 +38,6 @@ pub struct RequestPart<'a, 'b> {
 }
 
 impl RequestPart<'_, '_> {
-    /// Returns its field's name, and whether it is an item of that field. They decide which of its strings are text.
-    #[must_use]
-    pub fn place(&self) -> (&str, bool) {
-        (&self.part.field.name, self.part.position.is_some())
-    }
-
     /// Returns it as it is written.
     #[must_use]
     pub const fn json(&self) -> &str {
@@ -114,6 +106,16 @@ pub fn has_token_input(body: &[u8]) -> bool {
 /// which spell it token by token, or audio.
 #[must_use]
 pub fn wants_raw_output(body: &[u8]) -> Option<&'static str> {
+    raw_output_field(Node::of(body))
+}
+
+/// Does the same as [`wants_raw_output`] for a body that has an index.
+#[must_use]
+pub fn wants_raw_output_in(body: &JsonBody) -> Option<&'static str> {
+    raw_output_field(body.root())
+}
+
+fn raw_output_field(body: Node<'_>) -> Option<&'static str> {
     let of_field = |name: &str, value: Node<'_>| {
         let mentions = |word: &str| {
             value.items().filter_map(Node::text).any(|item| item.to_ascii_lowercase().ends_with(word))
@@ -128,7 +130,7 @@ pub fn wants_raw_output(body: &[u8]) -> Option<&'static str> {
             _ => None,
         }
     };
-    Node::of(body).fields().find_map(|(name, value)| match &*name {
+    body.fields().find_map(|(name, value)| match &*name {
         "generationConfig" | "generation_config" => value.fields().find_map(|(name, it)| of_field(&name, it)),
         name => of_field(name, value),
     })

@@ -2,6 +2,7 @@
 //!
 //! What the filter holds back goes out with a later delta, or in an added event before the one that ends the text.
 
+use super::delta_shape::{Delta, DeltaShape};
 use super::filter_json_values::JsonText;
 use super::json_string::{decode, encode};
 use super::repeated_spans::{FilteredReply, Role};
@@ -17,6 +18,7 @@ use crate::wire::openai_error_body::ErrorBody;
 use crate::wire::splice::{Insert, apply_edits};
 use crate::wire::sse::{self, Event, Splitter};
 use bytes::{Bytes, BytesMut};
+use std::borrow::Cow;
 
 /// Rewrites one stream of server-sent events. `S` is the state of the filter.
 pub struct StreamRewriter<S> {
@@ -27,6 +29,8 @@ pub struct StreamRewriter<S> {
     reply: FilteredReply,
     /// The Responses API numbers its events, so added ones shift the numbers.
     next_number: Option<u64>,
+    /// The last event, if it only continued a text, and that text's index in `open`.
+    last_delta: Option<(DeltaShape, usize)>,
 }
 
 /// A text that has begun and not ended.
@@ -77,13 +81,18 @@ impl<S: Default> StreamRewriter<S> {
             open: Vec::new(),
             reply: FilteredReply::default(),
             next_number: None,
+            last_delta: None,
         }
     }
 
     /// Takes the next bytes of the stream, and returns those for the client.
     pub fn feed(&mut self, filter: &mut impl Filter<State = S>, mut chunk: &[u8]) -> Bytes {
         let mut out = Vec::with_capacity(chunk.len());
-        while let Some(end) = self.splitter.find_end(chunk) {
+        loop {
+            if self.buffer.is_empty() {
+                self.rewrite_deltas(filter, &mut chunk, &mut out);
+            }
+            let Some(end) = self.splitter.find_end(chunk) else { break };
             self.buffer.extend_from_slice(&chunk[..end]);
             let block = self.buffer.split();
             self.rewrite_event(filter, &block, &mut out);
@@ -98,6 +107,7 @@ impl<S: Default> StreamRewriter<S> {
         let (block, mut out) = (self.buffer.split(), Vec::new());
         self.rewrite_event(filter, &block, &mut out);
         self.end_texts(filter, |_| true, &mut out);
+        self.last_delta = None;
         out.into()
     }
 
@@ -114,7 +124,44 @@ impl<S: Default> StreamRewriter<S> {
         out.into()
     }
 
+    /// Takes the events from the start of a chunk that are shaped like the last one, and filters their texts at once.
+    fn rewrite_deltas(&mut self, filter: &mut impl Filter<State = S>, chunk: &mut &[u8], out: &mut Vec<u8>) {
+        let Some((shape, index)) = &self.last_delta else { return };
+        let (mut deltas, mut joined) = (Vec::new(), String::new());
+        while let Some(delta) = shape.first_in(chunk) {
+            *chunk = &chunk[delta.event.len()..];
+            let start = joined.len();
+            joined.push_str(&decode(delta.text));
+            deltas.push((delta, start..joined.len()));
+        }
+        let Some((_, first)) = deltas.first() else { return };
+        let text = &mut self.open[*index];
+        let filtered = text.push(filter, &joined, false);
+        self.reply.push(text.role, &filtered);
+        // Any division of the output is right. This one leaves most events unchanged.
+        let (mut held_before, mut rest) = (filtered.find(&joined[first.clone()]).unwrap_or(0), &*filtered);
+        for (delta, own) in deltas {
+            let length = if own.end == joined.len() { rest.len() } else { held_before + own.len() };
+            let piece;
+            (held_before, (piece, rest)) = (0, rest.split_at(rest.floor_char_boundary(length)));
+            self.write_delta(&delta, (piece != &joined[own]).then(|| encode(piece)), out);
+        }
+    }
+
+    fn write_delta(&mut self, delta: &Delta<'_>, new_text: Option<String>, out: &mut Vec<u8>) {
+        let start = out.len();
+        delta.write_with(new_text.as_deref().unwrap_or(delta.text), out);
+        let Some(number) = delta.sequence_number.filter(|_| self.api == ClientApi::Responses) else { return };
+        if self.next_number == Some(number) {
+            self.next_number = Some(number.saturating_add(1));
+        } else {
+            let block = out.split_off(start);
+            self.write(&block, &Event::read(&block).data.unwrap_or_default(), out);
+        }
+    }
+
     fn rewrite_event(&mut self, filter: &mut impl Filter<State = S>, block: &[u8], out: &mut Vec<u8>) {
+        self.last_delta = None;
         let Some(data) = Event::read(block).data else { return out.extend_from_slice(block) };
         let Some(event) = parse(&data) else { return self.rewrite_other(filter, block, &data, out) };
         let (fields, ended) = (self.fields_of(filter, event), ended_by(self.api, event));
@@ -146,6 +193,13 @@ impl<S: Default> StreamRewriter<S> {
             edits.extend(
                 (filtered != chunk).then(|| (field.value.span(&data), Insert::Owned(encode(&filtered)))),
             );
+        }
+        // An event that repeats this one ends no text, because this one has ended all that it could.
+        if let ([field], Cow::Borrowed(_), Some(b'\n')) = (&fields[..], &data, block.last())
+            && let Some(index) = self.open.iter().position(|text| field.continues.as_ref() == Some(&text.id))
+            && field.value.raw() != r#""""#
+        {
+            self.last_delta = Some((DeltaShape::of(block, event, field.value), index));
         }
         if edits.is_empty() && self.api != ClientApi::Responses {
             return out.extend_from_slice(block);

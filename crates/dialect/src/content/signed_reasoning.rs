@@ -3,6 +3,7 @@
 use super::json_string::decode;
 use super::text_fields::walk_request;
 use crate::chat::sealed_reasoning_state::{PREFIX, is_token};
+use crate::wire::JsonBody;
 use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::splice::{Insert, apply_edits};
 use bytes::Bytes;
@@ -20,8 +21,19 @@ impl<'a> RequestText<'a> {
     /// Returns the texts of a request, in the order in which a model reads them.
     #[must_use]
     pub fn all_in(body: &'a [u8]) -> Vec<Self> {
+        Self::all_below(Node::of(body), body)
+    }
+
+    /// Does the same for a body that has an index. It is unstable.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn all_in_json(body: &'a JsonBody) -> Vec<Self> {
+        Self::all_below(body.root(), body.bytes())
+    }
+
+    fn all_below(root: Node<'a>, body: &[u8]) -> Vec<Self> {
         let (mut texts, mut signatures) = (Vec::new(), BTreeMap::new());
-        walk_request(Node::of(body), |path, value, _| {
+        walk_request(root, |path, value, _| {
             let block = match path {
                 [.., last] if last.name == "thinking" => Some(last.object),
                 [.., list, last] if list.name == "reasoning_details" && last.name == "text" => {

@@ -113,6 +113,10 @@ pub(super) fn request_parts(body: Node<'_>) -> impl Iterator<Item = Part<'_>> {
 }
 
 impl<'a> Part<'a> {
+    pub(super) fn is_setting(&self) -> bool {
+        Section::of(&self.field.name) == Section::Settings
+    }
+
     pub(super) fn walk(&self, visit: impl FnMut(&[Step<'a>], Node<'a>, Form)) {
         let (Self { field, value, position }, mut walker) = (self, Walker { path: Vec::new(), visit });
         match Section::of(&field.name) {

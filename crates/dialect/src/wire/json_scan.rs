@@ -112,10 +112,16 @@ fn decode_string(value: &str) -> Option<Cow<'_, str>> {
     plain_text(value).map(Cow::Borrowed).or_else(unescaped)
 }
 
-/// Decodes the string with which `bytes` start, and returns it with the rest. They need not be valid JSON.
-pub(crate) fn split_string(bytes: &[u8]) -> Option<(Cow<'_, str>, &[u8])> {
+/// Returns the length of the string with which `bytes` start. They need not be valid JSON.
+#[inline]
+pub(crate) fn end_of_valid_string(bytes: &[u8]) -> Option<usize> {
     bytes.first().filter(|first| **first == b'"')?;
-    let (string, rest) = bytes.split_at(validate::string(bytes, 0)?);
+    validate::string(bytes, 0)
+}
+
+/// Decodes that string, and returns it with the rest.
+pub(crate) fn split_string(bytes: &[u8]) -> Option<(Cow<'_, str>, &[u8])> {
+    let (string, rest) = bytes.split_at(end_of_valid_string(bytes)?);
     Some((decode_string(str::from_utf8(string).ok()?)?, rest))
 }
 

@@ -1,6 +1,7 @@
 //! Sends the texts of a request or a response to external guardrails, and applies their decisions.
 
 use super::document::Document;
+use super::new_messages::{EarlierTurns, NewMessages};
 use super::send_calls::send_all;
 use crate::admission::ServicePermit;
 use crate::error::{ContentError, RequestError};
@@ -23,6 +24,7 @@ pub(crate) struct External {
     direction: Direction,
     caller: Caller,
     permit: ServicePermit,
+    earlier_turns: Option<EarlierTurns>,
 }
 
 /// How content has passed a service.
@@ -31,6 +33,8 @@ pub(super) struct Passed {
     pub(super) new_texts: Vec<String>,
     /// See [`Inquiry::holdback`].
     pub(super) holdback: usize,
+    /// Whether the service has judged all texts, and has found nothing in those that stay as they are.
+    is_rest_clean: bool,
 }
 
 impl External {
@@ -55,7 +59,12 @@ impl External {
         }
         let permit = ServicePermit::for_services(node, caller, guardrails.iter().map(|it| &it.spec))?;
         let caller = service_caller(node, exchange, caller.key, (route, &caller.attribution.end_user));
-        Ok(Some(Self { guardrails, direction, caller, permit }))
+        Ok(Some(Self { guardrails, direction, caller, permit, earlier_turns: None }))
+    }
+
+    /// Lets those with `only_new_messages` skip what they have passed in earlier turns of a request.
+    pub(crate) fn after(self, earlier_turns: Option<EarlierTurns>) -> Self {
+        Self { earlier_turns, ..self }
     }
 
     /// Returns whether any of them does more than observe.
@@ -88,17 +97,21 @@ impl External {
         (document, mut body): (Document, Bytes),
         screen: &mut Screen,
     ) -> Result<Bytes, RequestError> {
-        for spec in self.guardrails.iter().map(|guardrail| &guardrail.spec) {
-            let Ok(content) = document.content(&body, spec) else {
+        for guardrail in &self.guardrails {
+            let (spec, earlier) = (&guardrail.spec, self.earlier_turns.as_ref());
+            let new = earlier.and_then(|it| it.new_in(via.0, (guardrail, &self.caller), &body));
+            let Ok(content) = document.content(&new.as_ref().map_or(body.clone(), NewMessages::body), spec)
+            else {
                 self.fail(spec, &"the response to screen is not JSON", screen)?;
                 continue;
             };
-            let Passed { new_texts, .. } = self.ask(via, spec, &content, screen).await?;
+            let Passed { new_texts, is_rest_clean, .. } = self.ask(via, spec, &content, screen).await?;
             if !new_texts.is_empty() {
                 body = document
                     .replace(&body, spec, &content.changes(&new_texts))
                     .map_err(|_| self.unavailable(spec))?;
             }
+            new.filter(|_| is_rest_clean).inspect(|new| new.remember_unchanged(&body));
         }
         Ok(body)
     }
@@ -141,8 +154,11 @@ impl External {
                 return Err(blocked(finding, self.direction, reason.as_deref()));
             }
         };
+        let has_observed =
+            screen.findings.0.iter().any(|it| it.guardrail == spec.name && it.effect == Effect::Observed);
+        let is_rest_clean = sent.is_ok() && !has_observed;
         sent.or_else(|error| self.fail(spec, &error, screen))?;
-        Ok(Passed { new_texts, holdback })
+        Ok(Passed { new_texts, holdback, is_rest_clean })
     }
 
     fn unavailable(&self, spec: &GuardrailSpec) -> RequestError {

@@ -1,57 +1,61 @@
-//! Decides within which scope a node may remember that a message was clean.
+//! Hashes the parts of requests, and decides within which scope a node may remember what it found in them.
 
 use crate::node_context::NodeContext;
 use crate::request::Admitted;
 use quorate_catalog::Guardrail;
-use quorate_dialect::content::rewrite_parts;
+use quorate_dialect::internal::HashedRequest;
 use quorate_dialect::wire::JsonBody;
-use quorate_guardrails::Screen;
-use quorate_guardrails::internal::CleanParts;
+use quorate_guardrails::internal::Memory;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
-/// The clean messages of this node's recent requests.
+/// What this node knows of the earlier turns of conversations.
 #[derive(Default)]
 pub(crate) struct Remembered {
-    /// Created by the first request with a built-in guardrail. It holds `None` if there was no random key.
-    parts: OnceLock<Option<CleanParts>>,
+    /// The key of all hashes. It holds `None` if the system gave no random numbers.
+    secret: OnceLock<Option<[u64; 4]>>,
+    /// Created by the first request with a guardrail.
+    memory: OnceLock<Arc<Memory>>,
     n_erasures: AtomicUsize,
 }
 
 impl Remembered {
-    /// Screens a request's body with the rules of these guardrails.
-    pub(crate) fn screen(
-        &self,
-        node: &NodeContext,
-        (request, body): (&Admitted, &JsonBody),
-        guardrails: &[Arc<Guardrail>],
-        screen: &mut Screen,
-    ) -> JsonBody {
-        let Some(parts) = request.caller().store_permit().and_then(|_| self.parts(node)) else {
-            return rewrite_parts(body, |part| _ = part.rewrite(screen));
-        };
-        let mut scope = request.payer.key.held_id().get().to_le_bytes().to_vec();
-        for guardrail in guardrails {
-            scope.extend(guardrail.revision.get().to_le_bytes());
-            scope.extend(guardrail.spec.name.as_str().bytes().chain([0]));
-        }
-        parts.screen(screen, &scope, body)
+    /// Hashes a body of this request. No other virtual key's has the same hashes.
+    pub(crate) fn hash(&self, request: &Admitted, body: JsonBody) -> HashedRequest {
+        let owner = request.payer.key.held_id().get().to_le_bytes();
+        HashedRequest::new(body, self.secret().unwrap_or_default(), &owner)
     }
 
-    /// A hash does not show whose text it is of, so an erasure clears them all.
-    fn parts(&self, node: &NodeContext) -> Option<&CleanParts> {
-        let create = || Some(CleanParts::new([random()?, random()?, random()?, random()?]));
-        let (parts, n_erasures) = (self.parts.get_or_init(create).as_ref()?, node.catalog().erasures().len());
+    /// Returns whether equal hashes prove equal parts.
+    pub(crate) fn has_secret(&self) -> bool {
+        self.secret().is_some()
+    }
+
+    /// Returns the memory, unless nothing of this request may be kept.
+    pub(crate) fn memory(&self, node: &NodeContext, request: &Admitted) -> Option<&Arc<Memory>> {
+        request.caller().store_permit().and(self.secret())?;
+        let (memory, n_erasures) = (self.memory.get_or_init(Arc::default), node.catalog().erasures().len());
+        // A hash does not show whose text it is of, so an erasure clears them all.
         if self.n_erasures.load(Ordering::Relaxed) != n_erasures {
             self.n_erasures.store(n_erasures, Ordering::Relaxed);
-            parts.clear();
+            memory.clear();
         }
-        Some(parts)
+        Some(memory)
     }
+
+    fn secret(&self) -> Option<[u64; 4]> {
+        *self.secret.get_or_init(|| Some([random()?, random()?, random()?, random()?]))
+    }
+}
+
+/// Returns the salt of these versions of guardrails.
+pub(crate) fn salt_of(request: &HashedRequest, guardrails: &[Arc<Guardrail>]) -> u128 {
+    let revisions: Vec<_> = guardrails.iter().flat_map(|it| it.revision.get().to_le_bytes()).collect();
+    request.salt(guardrails.iter().map(|it| it.spec.name.as_str().as_bytes()).chain([&*revisions]))
 }
 
 fn random() -> Option<u64> {
     getrandom::u64()
-        .inspect_err(|error| tracing::warn!(%error, "guardrails screen every message in every turn"))
+        .inspect_err(|error| tracing::warn!(%error, "every message is screened and recorded in every turn"))
         .ok()
 }

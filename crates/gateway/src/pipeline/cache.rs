@@ -63,7 +63,8 @@ async fn look_up_with(
     exchange: &mut Exchange,
     request: &mut Screened,
 ) -> Result<Cached, RequestError> {
-    let mut editor = RequestEditor::for_fields(&request.body, &["cache"]);
+    let json = request.indexed(&request.body);
+    let mut editor = RequestEditor::for_fields_in(&json, &["cache"]);
     let field = editor.as_mut().and_then(|editor| editor.take("cache"));
     if let Some(body) = editor.and_then(|editor| editor.edited()) {
         replace_body(endpoint, request, body)?;

@@ -57,16 +57,16 @@ pub(crate) async fn parse(
     let Endpoint { api, operation, format, .. } = *endpoint;
     let mut options = RequestOptions::read(&head.headers, limits)?;
     exchange.set_timeout(options.timeout);
-    let mut body = if format == BodyFormat::GeminiCount {
+    let body = if format == BodyFormat::GeminiCount {
         quorate_dialect::operations::unwrap_count_request(body)
     } else {
         body
     };
     let mut json = index(exchange, &body)?;
     let mut directives =
-        read_directives(node, endpoint, exchange, (&head.headers, &mut body), limits.body_bytes_max)?;
+        read_directives(node, endpoint, exchange, (&head.headers, &mut json), limits.body_bytes_max)?;
     if directives.as_ref().is_some_and(|it| it.original_body.is_some()) {
-        json = index(exchange, &body)?;
+        exchange.cover_json(&json)?;
     }
     if api == ClientApi::Responses
         && let Some(resolved) = Box::pin(resolve_references(services, exchange, &key, &json)).await?
@@ -106,11 +106,14 @@ pub(super) fn parse_stored(
     Services { node, limits, .. }: &Services,
     endpoint: &Endpoint,
     exchange: &mut ExchangeGuard,
-    Authenticated { key, head, mut body }: Authenticated,
+    Authenticated { key, head, body }: Authenticated,
 ) -> Result<Parsed, RequestError> {
     let (options, bytes_max) = (RequestOptions::read(&head.headers, limits)?, limits.body_bytes_max);
-    let directives = read_directives(node, endpoint, exchange, (&head.headers, &mut body), bytes_max)?;
-    let (inference, native, native_call) = decode(endpoint, &head.headers, &index(exchange, &body)?)?;
+    let mut json = JsonBody::new(body);
+    let directives = read_directives(node, endpoint, exchange, (&head.headers, &mut json), bytes_max)?;
+    exchange.cover_json(&json)?;
+    let (inference, native, native_call) = decode(endpoint, &head.headers, &json)?;
+    let body = json.bytes().clone();
     Ok(Parsed { key, head, body, options, directives, inference, native, native_call, stored_at: None })
 }
 
@@ -140,9 +143,18 @@ pub(super) fn replace_body(
     request: &mut Admitted,
     body: Bytes,
 ) -> Result<(), RequestError> {
+    replace_json(endpoint, request, &JsonBody::new(body))
+}
+
+/// Does the same for a body that has an index.
+pub(super) fn replace_json(
+    endpoint: &Endpoint,
+    request: &mut Admitted,
+    body: &JsonBody,
+) -> Result<(), RequestError> {
     (request.inference, request.native, request.native_call) =
-        decode(endpoint, request.payer.headers.expose(), &JsonBody::new(body.clone()))?;
-    request.body = body;
+        decode(endpoint, request.payer.headers.expose(), body)?;
+    request.body = body.bytes().clone();
     Ok(())
 }
 

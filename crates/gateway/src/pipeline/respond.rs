@@ -81,8 +81,13 @@ impl Responder {
     }
 
     /// Records the bodies of the request and its response, if its key or route asks for that.
-    pub(super) fn capture_bodies(&mut self, exchange: &mut Exchange, request: &Admitted) {
-        self.capture = Capture::start(&self.node, exchange, request);
+    pub(super) fn capture_bodies(
+        &mut self,
+        services: &Services,
+        exchange: &mut Exchange,
+        request: &mut Admitted,
+    ) {
+        self.capture = Capture::start(services, exchange, request);
     }
 
     /// Stores the response's items, if the client may refer to them. Takes the request before guardrails edit it.

@@ -2,17 +2,20 @@
 //!
 //! It comes before the cache and before bodies are recorded, so neither sees what a guardrail replaces.
 
-use super::parse::replace_body;
+use super::parse::replace_json;
 use super::request_limits::check_before_screening;
 use super::services::Services;
 use super::stored_values::{ValueWriter, inherit_values};
 use crate::error::RequestError;
-use crate::guardrails::{Document, External, attached, blocked, placeholders_of, refuse_unscreened};
+use crate::guardrails::{
+    Document, EarlierTurns, External, attached, blocked, placeholders_of, refuse_unscreened, salt_of,
+};
 use crate::node_context::NodeContext;
 use crate::request::{Admitted, Endpoint, Exchange, Kind};
 use bytes::Bytes;
 use quorate_catalog::{Guardrail, GuardrailAction};
-use quorate_dialect::content::{has_token_input, wants_raw_output};
+use quorate_dialect::content::has_token_input;
+use quorate_dialect::internal::wants_raw_output_in;
 use quorate_dialect::wire::JsonBody;
 use quorate_dialect::{ClientApi, Operation};
 use quorate_guardrails::service::Direction;
@@ -161,7 +164,9 @@ fn refuse_what_cannot_be_screened<'a>(
         refuse_unscreened(all.iter().filter(|it| it.spec.screens_input()), "token ids: send text")?;
     }
     let mut intervening = on_output.filter(|it| it.spec.action != GuardrailAction::Observe).peekable();
-    if let Some(content) = intervening.peek().and_then(|_| wants_raw_output(request.standard_body())) {
+    if let Some(content) =
+        intervening.peek().and_then(|_| wants_raw_output_in(&request.indexed(request.standard_body())))
+    {
         refuse_unscreened(intervening, content)?;
     }
     Ok(())
@@ -174,40 +179,39 @@ async fn screen_input(
     request: &mut Admitted,
     screen: &mut Screen,
 ) -> Result<(), RequestError> {
-    let original = indexed_body(request);
-    let rewritten = (!screen.is_empty())
-        .then(|| services.remembered.screen(&services.node, (request, &original), guardrails, screen));
+    let Services { node, remembered, .. } = services;
+    let (original, memory) =
+        (remembered.hash(request, request.indexed(&request.body)), remembered.memory(node, request));
+    let salted = memory.map(|memory| (&**memory, salt_of(&original, guardrails)));
+    let rewritten = (!screen.is_empty()).then(|| screen.screen_parts(&original, salted));
     if let Some(finding) = screen.findings.block() {
         return Err(blocked(finding, Direction::Input, None));
     }
-    let mut body = screen
-        .placeholders
-        .replace_known_values_in(&rewritten.filter(|_| screen.has_replaced()).unwrap_or(original));
+    let mut body = rewritten.filter(|_| screen.has_replaced()).unwrap_or_else(|| original.clone());
+    body = screen.placeholders.replace_known_values_in(body, memory.map(Arc::as_ref));
     if let Some(external) = external {
         let _permits = check_before_screening(services, exchange, request).await?;
-        body = external
-            .screen((&services.node, &services.targets.providers), (Document::Request, body), screen)
-            .await?;
+        let earlier = memory.map(|memory| EarlierTurns { memory: Arc::clone(memory), request: body.clone() });
+        let (via, document) =
+            ((&**node, &services.targets.providers), (Document::Request, body.body().bytes().clone()));
+        let edited = external.after(earlier).screen(via, document, screen).await?;
         exchange.skip_wait();
-        body = screen.placeholders.replace_known_values(&body);
+        if edited != body.body().bytes() {
+            body = body.with_body(JsonBody::new(edited));
+            body = screen.placeholders.replace_known_values_in(body, memory.map(Arc::as_ref));
+        }
         // `deduplicate` repeats admission for a request with an idempotency key.
         if request.idempotency_key.is_none() {
             let (payer, model) = request.payer_and_model();
             services.admission.readmit(payer, model).await?;
         }
     }
-    if !screen.has_replaced() && screen.placeholders.is_empty() {
-        return Ok(());
+    if body.parts() != original.parts() {
+        body = screen.placeholders.discard_edited_reasoning_in(&original, body);
+        replace_json(endpoint, request, body.body())?;
     }
-    let body = screen.placeholders.discard_edited_reasoning(&request.body, &body);
-    replace_body(endpoint, request, body)
-}
-
-/// Returns the body with the index from its decoding, if that was made of the same bytes.
-fn indexed_body(request: &Admitted) -> JsonBody {
-    let decoded = request.inference.as_chat().map(|chat| chat.client_json());
-    let same = decoded.filter(|json| std::ptr::eq(&**json.bytes(), &*request.body));
-    same.cloned().unwrap_or_else(|| JsonBody::new(request.body.clone()))
+    request.directives.get_or_insert_default().hashed = Some(body);
+    Ok(())
 }
 
 impl OutputGuardrails {

@@ -113,6 +113,13 @@ impl Admitted {
         self.native.as_ref().map_or_else(|| self.inference.body(), |native| native.body())
     }
 
+    /// Returns one of its bodies with an index, which is that of its decoding if that was made of the same bytes.
+    pub(crate) fn indexed(&self, body: &Bytes) -> JsonBody {
+        let decoded = self.inference.as_chat().map(|chat| chat.client_json());
+        let same = decoded.filter(|json| std::ptr::eq(&**json.bytes(), &**body));
+        same.cloned().unwrap_or_else(|| JsonBody::new(body.clone()))
+    }
+
     /// Returns the client's interaction, if it uses Google's Interactions API.
     pub(crate) fn interaction(&self) -> Option<&Arc<Interaction>> {
         self.native.as_ref()?.interaction()

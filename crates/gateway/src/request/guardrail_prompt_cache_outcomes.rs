@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use quorate_catalog::Guardrail;
+use quorate_dialect::internal::HashedRequest;
 use quorate_domain::Name;
 use quorate_guardrails::Findings;
 use quorate_guardrails::service::Direction;
@@ -46,6 +47,8 @@ pub(crate) struct Directives {
     pub(crate) requested: Vec<String>,
     /// All guardrails that apply, by name. The `screen` stage fills it.
     pub(crate) guardrails: Vec<Arc<Guardrail>>,
+    /// The screened body, so that recording it need not hash it again.
+    pub(crate) hashed: Option<HashedRequest>,
     /// The functions that stand for custom tools, whose calls the client expects as plain text.
     pub(crate) free_text_tools: BTreeSet<String>,
 }

@@ -30,6 +30,7 @@ pub(crate) struct NeedMore;
 pub(crate) type Decided<T> = Result<T, NeedMore>;
 
 /// A piece of sensitive text.
+#[derive(Clone)]
 pub(crate) struct Match {
     pub(crate) range: Range<usize>,
     /// `None` for the label of the guardrail.

@@ -3,8 +3,9 @@
 use crate::rule;
 use proptest::prelude::*;
 use quorate_dialect::content::{rewrite_request, rewrite_value};
+use quorate_dialect::internal::HashedRequest;
 use quorate_dialect::wire::JsonBody;
-use quorate_guardrails::internal::CleanParts;
+use quorate_guardrails::internal::Memory;
 use quorate_guardrails::{Placeholders, Restorer, Rule, Screen};
 use serde_json::{Value, json};
 use std::sync::LazyLock;
@@ -64,35 +65,37 @@ fn a_known_value_is_replaced_however_it_is_escaped() {
 }
 
 #[test]
-fn a_clean_message_is_skipped_only_in_its_own_scope_and_until_the_table_is_cleared() {
-    let (table, text) = (CleanParts::new([1; 4]), format!("{} {}", "Please write. ".repeat(9), TEXTS[0]));
-    let body = JsonBody::new(json!({"messages": [{"content": text}]}).to_string().into());
-    let is_found = |rules: &[Rule], scope: &str| {
-        table
-            .screen(&mut Screen::new(rules.to_vec(), Placeholders::default()), scope.as_bytes(), &body)
-            .bytes()
-            != body.bytes()
+fn a_message_is_remembered_only_for_its_owner_and_its_rules_and_until_the_memory_is_cleared() {
+    let (memory, body) = (Memory::default(), json!({"messages": [{"content": TEXTS[0]}]}));
+    let is_found = |rules: &[Rule], owner: &str, version: &str| {
+        let (request, mut screen) =
+            (hashed(&body, owner), Screen::new(rules.to_vec(), Placeholders::default()));
+        screen.screen_parts(&request, Some((&memory, request.salt([version.as_bytes()])))).parts()
+            != request.parts()
     };
-    // Only a wrong scope can show that a message was skipped.
-    assert_eq!(
-        [is_found(&RULES[1..], "a"), is_found(&*RULES, "a"), is_found(&*RULES, "b")],
-        [false, false, true]
-    );
-    table.clear();
-    assert!(is_found(&*RULES, "a"));
+    // Only a wrong version can show that a message was not scanned.
+    let blind = [RULES[1].clone()];
+    assert!(!is_found(&blind, "ann", "1") && !is_found(&*RULES, "ann", "1"));
+    assert!(is_found(&*RULES, "bob", "1") && is_found(&*RULES, "ann", "2") && is_found(&blind, "ann", "2"));
+    memory.clear();
+    assert!(is_found(&*RULES, "ann", "1") && !is_found(&blind, "ann", "2"));
+}
+
+fn hashed(body: &Value, owner: &str) -> HashedRequest {
+    HashedRequest::new(JsonBody::new(body.to_string().into()), [7; 4], owner.as_bytes())
 }
 
 proptest! {
     /// A conversation grows, its history is edited, its texts move between fields, and its rules change.
     #[test]
     fn the_provider_gets_the_same_bytes_with_and_without_remembered_parts(
-        steps in prop::collection::vec((0..8_usize, 0..12_usize, 0..6_usize, 0..4_usize), 1..25),
+        steps in prop::collection::vec((0..8_usize, 0..12_usize, 0..8_usize, 0..4_usize), 1..25),
     ) {
         static SETS: LazyLock<[Vec<Rule>; 4]> = LazyLock::new(|| {
             let observer = rule(json!({"kind": "pii", "action": "observe"}));
             [RULES.to_vec(), RULES[..1].to_vec(), vec![observer], vec![rule(json!({"kind": "secrets", "action": "mask"}))]]
         });
-        static TABLE: LazyLock<CleanParts> = LazyLock::new(|| CleanParts::new([7; 4]));
+        static MEMORY: LazyLock<Memory> = LazyLock::new(Memory::default);
         let mut messages = Vec::new();
         for (at, text, form, set) in steps {
             let text = format!("{} {}", "Some ordinary words. ".repeat(4), TEXTS.get(text).unwrap_or(&"end"));
@@ -101,6 +104,8 @@ proptest! {
                 1 => json!({"id": text}),
                 2 => json!({"content": [{"input": {"id": text}}]}),
                 3 => json!({"arguments": json!([text]).to_string()}),
+                4 => json!({"content": [{"thinking": text, "signature": "s"}, {"text": TEXTS[at]}]}),
+                5 => json!({"content": json!({"password": "xK48213qZ7v", "inner": json!([text]).to_string()}).to_string()}),
                 _ => json!({"content": text}),
             };
             match messages.get_mut(at) {
@@ -108,15 +113,16 @@ proptest! {
                 None => messages.push(message.clone()),
             }
             let field = ["documents", "system", "tools"][at % 3];
-            let body = JsonBody::new(json!({"messages": messages, field: message}).to_string().into());
+            let request = hashed(&json!({"messages": messages, field: message}), "ann");
             let [mut plain, mut remembering] = [(); 2].map(|()| Screen::new(SETS[set].clone(), Placeholders::keyed(&[1; 16])));
-            let expected = rewrite_request(body.bytes(), &mut plain);
-            let screened = TABLE.screen(&mut remembering, &[set as u8], &body);
-            prop_assert_eq!(screened.bytes(), &expected);
-            prop_assert_eq!(
-                remembering.placeholders.replace_known_values_in(&screened),
-                plain.placeholders.replace_known_values(&expected)
-            );
+            let expected = rewrite_request(request.body().bytes(), &mut plain);
+            let screened = remembering.screen_parts(&request, Some((&MEMORY, request.salt([&[set as u8][..]]))));
+            prop_assert_eq!(screened.body().bytes(), &expected);
+            let expected = plain.placeholders.replace_known_values(&expected);
+            let screened = remembering.placeholders.replace_known_values_in(screened, Some(&MEMORY));
+            let screened = remembering.placeholders.discard_edited_reasoning_in(&request, screened);
+            let expected = plain.placeholders.discard_edited_reasoning(request.body().bytes(), &expected);
+            prop_assert_eq!(screened.body().bytes(), &expected);
             prop_assert_eq!(remembering.findings, plain.findings);
         }
     }

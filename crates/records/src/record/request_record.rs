@@ -290,7 +290,8 @@ impl Bodies {
     pub fn new(request: &[u8], response: &[u8]) -> Self {
         let text = |body: &[u8]| {
             let kept = &body[..body.len().min(Self::BYTES_MAX)];
-            let valid = kept.utf8_chunks().next().map_or("", |chunk| chunk.valid());
+            let beginning = |_| kept.utf8_chunks().next().map_or("", |chunk| chunk.valid());
+            let valid = str::from_utf8(kept).unwrap_or_else(beginning);
             // The cut may have split the last character.
             let is_split = kept.len() < body.len() && kept.len() - valid.len() < 4;
             (valid.len() == kept.len() || is_split).then(|| valid.to_owned())

@@ -3,15 +3,16 @@
 //! Only records say whose bodies are whose, so the bodies go first. A crash at any point then leaves work that the
 //! next round finds again.
 
+use super::body_frames::Decoder;
 use super::checked_files::CheckedFiles;
 use super::directory::{Directory, ignore_missing};
 use super::file_names::{FileId, FileName, SpendFile};
 use super::handle::Store;
 use super::spend_file;
-use crate::format::{Cell, ParquetFile, Row, append_frame, frames, to_parquet};
+use crate::format::{Cell, ParquetFile, Row, to_parquet};
 use crate::record::{Erasures, Place, RequestRecord};
 use crate::spend::{DAY_MS, Period, SpendRow, Totals};
-use foldhash::{HashMap, HashSet};
+use foldhash::HashMap;
 use quorate_domain::Span;
 use std::cell::RefCell;
 use std::io;
@@ -142,7 +143,7 @@ impl Store {
                 break;
             }
             let old = ignore_missing(writer.directory.read(file))?;
-            if let Some(new) = without_bodies(&old, &writer.erased_bodies) {
+            if let Some(new) = Decoder::new(&old).without(&writer.erased_bodies)? {
                 writer.close_bodies_file();
                 if new.is_empty() {
                     writer.directory.remove(file)
@@ -189,18 +190,6 @@ fn rows_with<R: Row>(
         let is_erased = known.get(name).copied();
         is_erased.unwrap_or_else(|| *known.entry(name.to_owned()).or_insert(matches(name)))
     })
-}
-
-/// Returns a file of bodies without these, or `None` if it has none of them. Damaged frames go too, because
-/// they may be among them.
-fn without_bodies(file: &[u8], ids: &HashSet<u64>) -> Option<Vec<u8>> {
-    let (found, mut kept) = (frames(file), Vec::new());
-    for payload in found.payloads {
-        if payload.first_chunk().is_some_and(|id| !ids.contains(&u64::from_le_bytes(*id))) {
-            append_frame(&mut kept, |out| out.extend_from_slice(payload));
-        }
-    }
-    (kept.len() < file.len()).then_some(kept)
 }
 
 #[cfg(test)]

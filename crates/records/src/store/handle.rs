@@ -1,6 +1,7 @@
 //! The store as the rest of the node uses it. Only the `record` functions never wait for the disk.
 
 use super::batch::Batch;
+use super::body_frames::{Captured, Turn};
 use super::checked_files::CheckedFiles;
 use super::directory::Directory;
 use super::file_names::{FileId, FileName};
@@ -10,6 +11,7 @@ use super::running_requests::{RunningRequest, RunningRequests};
 use super::settings::Settings;
 use super::writer::Writer;
 use crate::record::{Bodies, Erasures, RequestRecord};
+use futures_util::future::{Either, select};
 use parking_lot::{Mutex, MutexGuard};
 use quorate_domain::{Clock, NodeId, Span};
 use std::io::{self, ErrorKind};
@@ -17,6 +19,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+use tokio::sync::Notify;
 
 /// How long a record waits in the queue, where a crash of the process loses it.
 const WRITE_INTERVAL: Duration = Duration::from_millis(100);
@@ -36,6 +39,8 @@ pub struct Store {
     /// The records that are not built yet. Lock it after `queue`, so that none is ever in neither.
     unbuilt: Mutex<Vec<BuildRecord>>,
     queue: Mutex<Queue>,
+    /// Wakes the writer before the queue is full of bodies.
+    filling: Notify,
     pub(super) writer: Mutex<Writer>,
     /// Locked last, and briefly.
     pub(super) erasures: Mutex<Option<Arc<Erasures>>>,
@@ -71,6 +76,7 @@ impl Store {
             spend_retention: settings.spend_retention,
             unbuilt: Mutex::default(),
             queue: Mutex::default(),
+            filling: Notify::new(),
             writer: Mutex::new(writer),
             erasures: Mutex::default(),
             checked: Mutex::default(),
@@ -142,7 +148,23 @@ impl Store {
 
     /// Queues the bodies of the record with this `bodies_id`, unless the queue is full.
     pub fn record_bodies(&self, id: u64, bodies: Bodies) {
-        let is_kept = self.queue.lock().push_bodies(id, bodies);
+        self.queue_bodies(id, Captured::Whole(bodies));
+    }
+
+    /// Does the same for a turn of a conversation, whose repeated parts are stored once. Earlier releases cannot
+    /// read it. It is unstable.
+    #[doc(hidden)]
+    pub fn record_turn(&self, id: u64, turn: Turn) {
+        self.queue_bodies(id, Captured::Turn(turn));
+    }
+
+    fn queue_bodies(&self, id: u64, bodies: Captured) {
+        let mut queue = self.queue.lock();
+        let (is_kept, is_filling) = (queue.push_bodies(id, bodies), queue.is_filling());
+        drop(queue);
+        if is_filling {
+            self.filling.notify_one();
+        }
         if !is_kept {
             self.metrics.dropped(Dropped::Bodies, 1);
         }
@@ -156,7 +178,11 @@ impl Store {
     /// Writes what is queued, until the future is dropped.
     pub async fn run(self: Arc<Self>) {
         for round in 1_u64.. {
-            tokio::time::sleep(WRITE_INTERVAL).await;
+            let mut interval = std::pin::pin!(tokio::time::sleep(WRITE_INTERVAL));
+            while let Either::Right(_) = select(&mut interval, std::pin::pin!(self.filling.notified())).await
+            {
+                self.blocking(|store| drop(store.current())).await;
+            }
             if round % WRITES_PER_MAINTENANCE == 0 {
                 self.blocking(Self::maintain).await;
             } else if !self.complete_queue().is_empty() {

@@ -3,7 +3,8 @@
 //! It holds records encoded and summed, so the writer never touches their structures.
 
 use super::batch::encode_unnumbered;
-use crate::record::{Bodies, RequestRecord};
+use super::body_frames::Captured;
+use crate::record::RequestRecord;
 use crate::spend::{Amounts, HALF_HOUR_MS, SpendKey, Totals, shares};
 use foldhash::HashMap;
 use quorate_domain::LogTime;
@@ -33,7 +34,7 @@ pub(super) struct Queue {
     index: Vec<(usize, LogTime)>,
     /// The totals by half hour, also of the records that did not fit.
     pub(super) half_hours: BTreeMap<u64, HalfHourSums>,
-    pub(super) bodies: Vec<(u64, Bodies)>,
+    pub(super) bodies: Vec<(u64, Captured)>,
     body_bytes: usize,
 }
 
@@ -59,14 +60,19 @@ impl Queue {
     }
 
     /// Returns `false` if the bodies were dropped. They give way long before records do.
-    pub(super) fn push_bodies(&mut self, id: u64, bodies: Bodies) -> bool {
+    pub(super) fn push_bodies(&mut self, id: u64, bodies: Captured) -> bool {
         let has_room =
             self.body_bytes < BODY_BYTES_MAX && self.index.len().max(self.bodies.len()) < RECORDS_MAX / 2;
         if has_room {
-            self.body_bytes += bodies.request.iter().chain(&bodies.response).map(String::len).sum::<usize>();
+            self.body_bytes += bodies.n_bytes();
             self.bodies.push((id, bodies));
         }
         has_room
+    }
+
+    /// Returns whether the writer should not wait for its next round.
+    pub(super) const fn is_filling(&self) -> bool {
+        self.body_bytes >= BODY_BYTES_MAX / 4
     }
 
     /// Returns an empty queue with room for as many records as this one has.

@@ -3,6 +3,7 @@
 //! No failure here reaches a request. It is logged and counted, and the writer goes on.
 
 use super::batch::{Batch, encode_unnumbered};
+use super::bodies::OpenFile;
 use super::directory::{self, Directory, ignore_missing};
 use super::export_cursors::{self, TOTALS};
 use super::file_names::{BodiesFile, FileId, FileName, Segment};
@@ -50,7 +51,7 @@ pub(super) struct Writer {
     clock: Arc<dyn Clock>,
     metrics: Metrics,
     by_model: ModelMetrics,
-    bodies_file: Option<BodiesFile>,
+    bodies_file: Option<OpenFile>,
     /// The buffers of the last segment. New memory would cost page faults.
     spare_buffers: Vec<Vec<u8>>,
     /// The number of records in the spool, and their bytes.
@@ -170,7 +171,8 @@ impl Writer {
         if self.room < Room::RecordsAndBodies {
             self.metrics.dropped(Dropped::Bodies, bodies.len() as u64);
         } else if !bodies.is_empty() {
-            let next = BodiesFile { node: self.node, opened: self.clock.wall() };
+            let next =
+                (BodiesFile { node: self.node, opened: self.clock.wall() }, self.settings.body_bytes_max);
             let appended = super::bodies::append(&mut self.directory, &mut self.bodies_file, next, bodies);
             if self.check("write bodies", appended).is_none() {
                 self.metrics.dropped(Dropped::Bodies, bodies.len() as u64);
@@ -192,7 +194,7 @@ impl Writer {
     }
 
     /// Makes the next bodies begin a new file.
-    pub(super) const fn close_bodies_file(&mut self) {
+    pub(super) fn close_bodies_file(&mut self) {
         self.bodies_file = None;
     }
 

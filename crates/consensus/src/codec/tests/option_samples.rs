@@ -116,13 +116,13 @@ fn check_services(samples: &mut Samples) {
     let command = Command::ExtendedCatalog(apply(changes), extra.clone(), Note::default());
     assert_eq!(command.level(), 5);
     samples.check("v5_service_options", Kind::Entry, &command);
-    let naming: ExtraChanges =
-        read(json!({ "services": [[{ "mcp_server": "m" }, { "send_caller": true }]] }));
-    samples.check(
-        "v5_send_caller",
-        Kind::Entry,
-        &Command::ExtendedCatalog(apply(Vec::new()), naming, Note::default()),
-    );
+    for (service, option) in
+        [(json!({ "mcp_server": "m" }), "send_caller"), (json!({ "guardrail": "g" }), "only_new_messages")]
+    {
+        let extra: ExtraChanges = read(json!({ "services": [[service, { option: true }]] }));
+        let command = Command::ExtendedCatalog(apply(Vec::new()), extra, Note::default());
+        samples.check(&format!("v5_{option}"), Kind::Entry, &command);
+    }
 
     let script = tenancy_samples::founding_at(5).chain([command]);
     let sections: BTreeMap<String, Bytes> = samples.read("v5_service_state", Kind::StateV4, || {

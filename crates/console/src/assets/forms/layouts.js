@@ -359,6 +359,7 @@ export const LAYOUTS = {
     score_min: { isRare: true, when: kindIs("presidio", "openai_moderation") },
     region: { isRare: true, when: isExternal },
     zero_retention: { isRare: true, when: isExternal },
+    only_new_messages: { isRare: true, when: isExternal },
     fail_open: { isRare: true, when: isExternal },
     stream_window_chars: { label: "Stream window in characters", isRare: true, when: isExternal },
     timeout_ms: { isRare: true, when: isExternal },

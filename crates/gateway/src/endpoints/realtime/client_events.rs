@@ -17,6 +17,7 @@ use quorate_dialect::internal::{Draft, SessionInput};
 use quorate_dialect::operations::realtime::{
     ClientEvent, ClientEventError, UnboundedPolicy, error_event, event_id,
 };
+use quorate_dialect::wire::JsonBody;
 use quorate_dialect::wire::{ErrorBody, ErrorKind, InvalidRequest};
 use quorate_dialect::{ClientApi, Operation};
 use std::sync::Arc;
@@ -153,17 +154,18 @@ impl ClientEvents<'_> {
             refuse_unscreened(terms.on_input(), "audio or images: send text")?;
         }
         session.settings.lock().complete(draft);
-        let mut body = draft.request();
+        let mut json = JsonBody::new(draft.request());
         let directives = read_directives(
             &services.node,
             &Endpoint::new(ClientApi::Responses, Operation::Chat),
             &mut session.exchange.lock(),
-            (payer.headers.expose(), &mut body),
+            (payer.headers.expose(), &mut json),
             services.limits.body_bytes_max,
         )?;
         if let Some(directives) = directives {
             terms.refuse_new(&attached(&services.node.catalog(), &payer.key, [], &directives.requested)?)?;
         }
+        let mut body = json.bytes().clone();
         if terms.on_input().next().is_some() {
             body = Box::pin(screen::input(session, (&terms, self.request(&terms)), body)).await?;
         }

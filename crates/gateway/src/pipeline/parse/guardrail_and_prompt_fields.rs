@@ -8,11 +8,10 @@ use crate::guardrails::requested_in_header;
 use crate::node_context::NodeContext;
 use crate::request::attribution::X_END_USER;
 use crate::request::{Directives, Endpoint, Exchange, X_SESSION};
-use bytes::Bytes;
 use http::HeaderMap;
 use quorate_cache::Key;
 use quorate_dialect::content::RequestEditor;
-use quorate_dialect::wire::InvalidRequest;
+use quorate_dialect::wire::{InvalidRequest, JsonBody};
 use quorate_dialect::{ClientApi, Operation};
 use serde_json::Value;
 
@@ -27,7 +26,7 @@ pub(crate) fn read(
     node: &NodeContext,
     endpoint: &Endpoint,
     exchange: &mut Exchange,
-    (headers, body): (&HeaderMap, &mut Bytes),
+    (headers, body): (&HeaderMap, &mut JsonBody),
     bytes_max: usize,
 ) -> Result<Option<Box<Directives>>, RequestError> {
     let (has_guardrails, has_prompts) = {
@@ -44,7 +43,7 @@ pub(crate) fn read(
         (false, true) => &["prompt", "prompt_id"],
         (true, true) => &["guardrails", "prompt", "prompt_id"],
     };
-    let Some(mut editor) = RequestEditor::for_fields(body, names) else {
+    let Some(mut editor) = RequestEditor::for_fields_in(body, names) else {
         return Ok(Some(directives));
     };
     if let Some(names) = has_guardrails.then(|| editor.take("guardrails")).flatten() {
@@ -54,7 +53,7 @@ pub(crate) fn read(
         insert_prompt(node, (endpoint.api, headers), exchange, &mut editor, bytes_max)?;
     }
     if let Some(edited) = editor.edited() {
-        directives.original_body = Some(std::mem::replace(body, edited));
+        directives.original_body = Some(std::mem::replace(body, JsonBody::new(edited)).bytes().clone());
     }
     Ok(Some(directives))
 }

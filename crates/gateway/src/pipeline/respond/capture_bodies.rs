@@ -1,10 +1,13 @@
 //! Captures a request's body and its response's, for keys and routes with `record_bodies`.
 
-use crate::node_context::NodeContext;
+use crate::pipeline::services::Services;
 use crate::request::{Admitted, Exchange, trace_context};
 use axum::body::Body;
 use bytes::Bytes;
 use http_body::{Body as HttpBody, Frame, SizeHint};
+use quorate_catalog::internal::LEVEL_OPTIONS;
+use quorate_dialect::internal::HashedRequest;
+use quorate_records::internal::Turn;
 use quorate_records::{Bodies, Store};
 use std::pin::Pin;
 use std::sync::Arc;
@@ -12,33 +15,38 @@ use std::task::{Context, Poll, ready};
 
 /// One byte more than is kept, which shows that a body was longer.
 const CAPTURE_BYTES: usize = Bodies::BYTES_MAX + 1;
+/// A shorter request may be a slice of its connection's buffer, and has too little to store it in parts.
+const SHARED_BYTES_MIN: usize = 2 << 10;
 
 /// The bodies so far. Dropping it records them, so a disconnect keeps what the client was sent.
 pub(super) struct Capture {
     store: Arc<Store>,
     id: u64,
-    request: Vec<u8>,
-    response: Vec<u8>,
+    /// It has no parts if it is stored whole.
+    turn: Turn,
 }
 
 impl Capture {
     /// Starts a capture if the request's key or route asks for one, and nothing asks for zero retention.
     pub(super) fn start(
-        node: &NodeContext,
+        services: &Services,
         exchange: &mut Exchange,
-        request: &Admitted,
+        request: &mut Admitted,
     ) -> Option<Box<Self>> {
+        let hashed = request.directives.as_mut().and_then(|directives| directives.hashed.take());
         let is_wanted = request.payer.key.spec.record_bodies || request.route.spec.record_bodies;
         let permit = is_wanted.then(|| request.caller().store_permit())??;
-        let (store, body) = (Arc::clone(node.records_for(permit)?), request.client_body());
+        let (node, body) = (&services.node, request.client_body());
+        let store = Arc::clone(node.records_for(permit)?);
         // Parquet's integers are signed.
         let id = *exchange.bodies_id.insert(trace_context::seed(node.replica.boot(), exchange.number) >> 1);
-        Some(Box::new(Self {
-            store,
-            id,
-            request: body[..body.len().min(CAPTURE_BYTES)].to_vec(),
-            response: Vec::new(),
-        }))
+        let kept = if (SHARED_BYTES_MIN..=CAPTURE_BYTES).contains(&body.len()) {
+            body.clone()
+        } else {
+            Bytes::copy_from_slice(&body[..body.len().min(CAPTURE_BYTES)])
+        };
+        let parts = parts_of(services, request, hashed).map(|it| it.parts().to_vec()).unwrap_or_default();
+        Some(Box::new(Self { store, id, turn: Turn { request: kept, parts, response: Vec::new() } }))
     }
 
     /// Returns a body that passes through the capture.
@@ -47,9 +55,30 @@ impl Capture {
     }
 }
 
+/// Returns the parts of a conversation, once every node can read bodies that share them.
+fn parts_of(
+    services: &Services,
+    request: &Admitted,
+    screened: Option<HashedRequest>,
+) -> Option<HashedRequest> {
+    let (remembered, body) = (&services.remembered, request.client_body());
+    let is_shared = body.len() >= SHARED_BYTES_MIN
+        && request.inference.as_chat().is_some()
+        && remembered.has_secret()
+        && services.node.replica.membership().read().level() >= LEVEL_OPTIONS;
+    is_shared.then(|| {
+        let same = screened.filter(|it| std::ptr::eq(&**it.body().bytes(), &**body));
+        same.unwrap_or_else(|| remembered.hash(request, request.indexed(body)))
+    })
+}
+
 impl Drop for Capture {
     fn drop(&mut self) {
-        self.store.record_bodies(self.id, Bodies::new(&self.request, &self.response));
+        if self.turn.parts.is_empty() {
+            self.store.record_bodies(self.id, Bodies::new(&self.turn.request, &self.turn.response));
+        } else {
+            self.store.record_turn(self.id, std::mem::take(&mut self.turn));
+        }
     }
 }
 
@@ -68,7 +97,7 @@ impl HttpBody for CapturedBody {
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
         let frame = ready!(Pin::new(&mut self.body).poll_frame(context));
         if let Some(chunk) = frame.as_ref().and_then(|frame| frame.as_ref().ok()?.data_ref()) {
-            let response = &mut self.capture.response;
+            let response = &mut self.capture.turn.response;
             response.extend_from_slice(&chunk[..chunk.len().min(CAPTURE_BYTES - response.len())]);
         }
         Poll::Ready(frame)
