@@ -28,6 +28,8 @@ use tokio::task::JoinSet;
 
 /// The key that is let in.
 pub(crate) const KEY: &str = "bench-key";
+/// Its name in the report.
+pub(crate) const NAME: &str = "bare";
 const BUDGET: i64 = i64::MAX / 2;
 const ANSWER_TOKENS_MAX: i64 = 4_096;
 

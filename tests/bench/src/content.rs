@@ -1,6 +1,7 @@
 //! What the cache and guardrails cost: CPU per request, scanning speed, and memory.
 
 mod cache_memory;
+pub(crate) mod conversation;
 mod per_request;
 mod scan_speed;
 

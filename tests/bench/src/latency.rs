@@ -10,7 +10,7 @@ use crate::sample::Sample;
 use crate::statistics::{median, quantile};
 use crate::target::Target;
 use crate::workloads::{NATIVE, SMALL, Workload};
-use crate::{clock, nginx};
+use crate::{bare, clock};
 use anyhow::{Result, anyhow, ensure};
 use std::fmt::Write as _;
 use std::time::{Duration, Instant};
@@ -53,8 +53,8 @@ pub(crate) fn measure(
             )?;
         }
         let added = |name| bars.iter().rfind(|bar: &&Bar| bar.name == name).map_or(f64::NAN, |bar| bar.value);
-        let what = format!("p99 added at half load, {}: {ONE_NODE} against nginx", workload.name);
-        goals.add(&what, 2.0, added(ONE_NODE) / added(nginx::PLAIN).max(0.0));
+        let what = format!("p99 added at half load, {}: {ONE_NODE} against the bare proxy", workload.name);
+        goals.add(&what, 2.0, added(ONE_NODE) / added(bare::NAME).max(0.0));
     }
     Ok(plot::save(plan.plots.as_deref(), "latency", "Latency added at p99 and half load, ms", &bars)?
         + &table)

@@ -13,7 +13,7 @@ const NODES: u32 = 2;
 /// Enough to seal two files of records, so that the store has allocated its buffers.
 pub(crate) const WARM_UP_REQUESTS: f64 = 35_000.0;
 /// Longer than a record waits for the writer, whose work must count.
-const WRITER_DELAY: Duration = Duration::from_millis(250);
+pub(crate) const WRITER_DELAY: Duration = Duration::from_millis(250);
 
 /// The totals of one node.
 #[derive(Default)]

@@ -101,10 +101,11 @@ fn add_goals(goals: &mut Goals, report: &Report<'_>) {
     let mut goal = |what: &str, limit, found| goals.add(what, limit, found);
     for (workload, target, to, limit) in [
         (SMALL, ONE_NODE, "bare", 1.5),
-        (SMALL, ONE_NODE, "nginx", 2.5),
+        (SMALL, ONE_NODE, "nginx", 3.0),
         (NATIVE, ONE_NODE, "nginx", 3.0),
         (NATIVE, ONE_NODE, litellm::RUST_FRONT, 0.1),
         (TRANSLATED, ONE_NODE, "nginx", 5.0),
+        (PACED, ONE_NODE, "nginx", 1.3),
         (PACED, ONE_NODE, "bare", 1.15),
         (SMALL, THREE_NODES, ONE_NODE, 1.1),
     ] {

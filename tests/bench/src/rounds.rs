@@ -29,7 +29,7 @@ use std::time::Duration;
 /// Before anything counts, each target has run this long with each body.
 const WARM_UP: Duration = Duration::from_millis(500);
 
-const PARTS: [&str; 11] = [
+const PARTS: [&str; 12] = [
     "traffic",
     "mixed",
     "memory",
@@ -38,6 +38,7 @@ const PARTS: [&str; 11] = [
     "people",
     "records",
     "content",
+    "production",
     "access",
     "tools",
     "routing",
@@ -77,6 +78,9 @@ pub(crate) async fn measure(plan: &Plan) -> Result<()> {
             ("people", Some(binary)) => people::measure(plan, binary, canned, &mut goals).await,
             ("records", Some(binary)) => records::measure(plan, binary, upstream).await,
             ("content", Some(binary)) => content::measure(plan, binary, upstream).await,
+            ("production", Some(binary)) => {
+                content::conversation::measure(plan, binary, canned, &mut goals).await
+            }
             ("access", Some(binary)) => access::measure(plan, binary, upstream, &mut goals).await,
             ("tools", Some(binary)) => tools::measure(plan, binary, canned, &mut goals).await,
             ("routing", Some(binary)) => routing::measure(plan, binary, canned, &mut goals).await,

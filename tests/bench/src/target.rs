@@ -68,7 +68,7 @@ pub(crate) async fn direct(folder: &Path) -> Result<Target> {
 pub(crate) async fn bare(folder: &Path, upstream: SocketAddr) -> Result<Target> {
     let upstream = upstream.to_string();
     let (address, process) = part(&["bare", &upstream], MEASURED_CORE, &folder.join("bare.log")).await?;
-    Ok(Target::new("bare", vec![address], bare::KEY, process))
+    Ok(Target::new(bare::NAME, vec![address], bare::KEY, process))
 }
 
 /// Starts a relay that delays the traffic to and from `upstream`.

@@ -12,6 +12,7 @@ pub(crate) const DEPLOYMENTS: u32 = 80;
 const SOURCE: &str = "/// See https://example.com/limits → quotas.\nfn check(key: &Key) -> Result<(), Error> {\n    \
     let left = key.budget().saturating_sub(key.spent());\n    if left == 0 {\n        \
     return Err(Error::new(\"the budget is spent\"));\n    }\n    Ok(())\n}\n";
+/// A tool call, and a result with eleven such files.
 const TURN_BYTES: usize = 3_000;
 const TOOLS: usize = 20;
 
@@ -49,11 +50,14 @@ impl Workload {
         if let Some(bytes) = self.conversation_bytes {
             (rest["stream"], rest["max_tokens"]) = (true.into(), 4_000.into());
             if bytes > 0 {
-                rest["system"] = "You are a careful programmer. Read before you edit. ".repeat(150).into();
-                rest["tools"] = (0..TOOLS).map(tool).collect();
+                let mut instructions = instructions("");
+                (rest["system"], rest["tools"]) =
+                    (instructions["system"].take(), instructions["tools"].take());
                 let n_turns = (bytes - rest.to_string().len()) / TURN_BYTES;
-                let first = rest["messages"][0].take();
-                rest["messages"] = std::iter::once(first).chain((0..n_turns).flat_map(turn)).collect();
+                let (first, result) = (rest["messages"][0].take(), SOURCE.repeat(11));
+                rest["messages"] = std::iter::once(first)
+                    .chain((0..n_turns).flat_map(|it| tool_turn(it, "", &result)))
+                    .collect();
             }
         }
         format!(r#"{{"model":"{}",{}"#, self.model, &rest.to_string()[1..])
@@ -117,22 +121,28 @@ impl Deployment {
     }
 }
 
-fn tool(number: usize) -> Value {
+/// Returns an agent's system prompt and tools. Both end with `mark`.
+pub(crate) fn instructions(mark: &str) -> Value {
+    let system = "You are a careful programmer. Read before you edit. ".repeat(150) + mark;
+    json!({ "system": system, "tools": (0..TOOLS).map(|number| tool(number, mark)).collect::<Value>() })
+}
+
+fn tool(number: usize, mark: &str) -> Value {
     let parameter =
         json!({ "type": "string", "description": "The path of a file, relative to the project. ".repeat(2) });
     json!({
         "name": format!("tool_{number}"),
-        "description": "Reads or changes a file in the project. ".repeat(15),
+        "description": "Reads or changes a file in the project. ".repeat(15) + mark,
         "input_schema": { "type": "object", "properties": { "path": parameter, "old": parameter, "new": parameter } },
     })
 }
 
-/// Returns a tool call and its result, which have about [`TURN_BYTES`].
-fn turn(number: usize) -> [Value; 2] {
-    let id = format!("toolu_{number:020}");
+/// Returns a tool call, whose id ends with `mark`, and its result.
+pub(crate) fn tool_turn(number: usize, mark: &str, result: &str) -> [Value; 2] {
+    let id = format!("toolu_{number:020}{mark}");
     let call =
         json!({ "type": "tool_use", "id": id, "name": "tool_1", "input": { "path": "src/limits.rs" } });
-    let result = json!({ "type": "tool_result", "tool_use_id": id, "content": SOURCE.repeat(11) });
+    let result = json!({ "type": "tool_result", "tool_use_id": id, "content": result });
     [
         json!({ "role": "assistant", "content": [{ "type": "text", "text": "I will read the next file." }, call] }),
         json!({ "role": "user", "content": [result] }),

@@ -48,6 +48,7 @@ const FIGURES: [(&str, bool); 16] = [
 const BYTES_PER_KEY: usize = 3;
 const SLOWEST_REQUEST: usize = 11;
 const SNAPSHOT_MEMORY: usize = 13;
+const JOIN: usize = 15;
 
 pub(super) async fn measure(
     plan: &Plan,
@@ -75,6 +76,11 @@ pub(super) async fn measure(
             let earlier = figures(plan, baseline, upstream, n_keys).await.context("the baseline failed")?;
             let ratio = own[SLOWEST_REQUEST] / earlier[SLOWEST_REQUEST];
             goals.add(&format!("{what}: slowest request against the baseline's"), 2.0, ratio);
+            goals.add(
+                &format!("a join with {n_keys} keys, against the baseline's"),
+                0.5,
+                own[JOIN] / earlier[JOIN],
+            );
             write!(heads, " baseline, {n_keys} keys |")?;
             columns.push((n_keys, earlier));
         }
