@@ -401,10 +401,10 @@ console-lint: .npm-access/ready ## Biome, and TypeScript's check of the console'
 	.npm-access/node_modules/typescript-native/bin/tsc --project crates/console
 
 .PHONY: screenshots
-screenshots: gate-binaries test-tools ## every console page into target/screenshots, and the README's picture; needs root
-	@$(INSTALL) fonts-inter
-	QUORATE_BIN=$(GATE_BIN)/quorate PYTHONPATH=tests .venv/bin/python tests/access/screenshots.py $(TARGET)/screenshots
-	cp $(TARGET)/screenshots/overview-light.png docs/console.png
+screenshots: gate-binaries test-tools ## every console page into target/screenshots, and the manual's into docs/pictures; needs root
+	@$(INSTALL) fonts-inter pngquant
+	QUORATE_BIN=$(GATE_BIN)/quorate QUORATE_FAKE_PROVIDER_BIN=$(GATE_BIN)/quorate-fake-provider \
+	  PYTHONPATH=tests .venv/bin/python tests/access/screenshots.py docs/pictures $(TARGET)/screenshots
 
 .PHONY: fmt
 fmt:

@@ -1,10 +1,15 @@
-"""`make screenshots`: every console page, empty, and with the demo's traffic in light, in dark and on a phone."""
+"""`make screenshots`: the manual's pictures, and every console page for a review of its looks.
+
+`screenshots.py PICTURES [PAGES]` writes the manual's pictures into the first folder. The second gets each page empty,
+and with the demo's traffic in light, in dark and on a phone.
+"""
 
 import json
 import sys
 import tempfile
 from pathlib import Path
 
+import guide_pictures
 from access_browser import LISTS, LOOKS, Console, chromium, every_page
 from access_site import chat
 
@@ -24,7 +29,7 @@ def capture(browser, url, token, look, pages, pattern):
     console.close()
 
 
-def main(folder, out, tools):
+def write_pages(folder, out, tools):
     cluster, empty = Cluster(folder), Town(folder)
     try:
         ready = json.loads((folder / "ready.json").read_text())
@@ -50,5 +55,6 @@ def main(folder, out, tools):
 
 if __name__ == "__main__":
     isolation.own_loopback()
-    with tempfile.TemporaryDirectory() as temporary, mcp.Server() as server:
-        main(Path(temporary), Path(sys.argv[1]), server)
+    for write, out in zip((guide_pictures.write, write_pages), sys.argv[1:], strict=False):
+        with tempfile.TemporaryDirectory() as temporary, mcp.Server() as server:
+            write(Path(temporary), Path(out), server)

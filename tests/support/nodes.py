@@ -13,11 +13,12 @@ READY_S = 60
 class Member:
     """One node of a cluster that changes."""
 
-    def __init__(self, folder, name, cluster=None, objects="", unready_ms=1_000):
+    def __init__(self, folder, name, cluster=None, objects="", unready_ms=1_000, node=None, env=None):
         self.name = name
         self.file = NodeFile(folder, **(cluster or {}))
         self.file.objects = objects
-        self.file.node = {"name": name, "unready_ms": unready_ms}
+        self.file.node = {"name": name, "unready_ms": unready_ms, **(node or {})}
+        self.file.env = env
         self.process = None
         self.url = f"http://{self.file.client}"
         self.admin_url = f"http://{self.file.admin}"
