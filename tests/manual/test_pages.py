@@ -1,4 +1,4 @@
-"""The manual's links, and the source files that it and the code's comments name, exist."""
+"""The manual's links, and the source files that it and the code's comments name, exist. So do its pictures."""
 
 import re
 
@@ -8,6 +8,7 @@ from manual_blocks import FENCE, ROOT, pages
 IMAGINARY = "/pipeline/limit_question.rs\n"
 MANUAL = [*pages(), "CHANGELOG.md"]
 CHART_MANUAL = "cluster/helm/quorate/README.md"
+PICTURES, PICTURE_BYTES_MAX = ROOT / "docs/pictures", 100_000
 SOURCES = [path for folder in ("crates", "jepsen", "tests/bench") for path in (ROOT / folder).rglob("*.rs")]
 
 
@@ -41,3 +42,15 @@ def test_every_source_file_that_a_page_or_a_comment_names_exists():
     texts |= {path: "".join(re.findall(r"(?m)^ *//.*\n", path.read_text())) for path in SOURCES}
     named = ((place, file) for place, text in texts.items() for file in re.findall(r"`([a-z][a-z\d_/-]*\.rs)\b", text))
     assert [f"{place}: {file}" for place, file in named if f"/{file}\n" not in known + IMAGINARY] == []
+
+
+def test_the_pictures_are_those_that_the_pages_show_and_make_screenshots_writes():
+    shown = {
+        ((ROOT / page).parent / file).resolve(): text
+        for page in MANUAL
+        for text, file in re.findall(r"!\[([^\]]*)\]\(([^)]*\.png)\)", prose(ROOT / page))
+    }
+    script = (ROOT / "tests/access/guide_pictures.py").read_text()
+    written = {PICTURES / f"{name}.png" for name in re.findall(r'\.save\("([\w-]+)"', script)}
+    assert shown.keys() == written == set(PICTURES.iterdir())
+    assert [file.name for file, text in shown.items() if not text or file.stat().st_size > PICTURE_BYTES_MAX] == []
