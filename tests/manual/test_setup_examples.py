@@ -139,3 +139,26 @@ def test_a_switch_from_the_real_litellm(reader, request):
         LITELLM_SALT_KEY={litellm.SALT_KEY} quorate import litellm --database *.csv
     """)
     assert "stored-alias" in imported and "key-in-a-box" in imported
+
+
+@runs("docs/production.md", 4)
+def test_the_checklists_file_founds_a_cluster_that_the_doctor_passes(reader):
+    own = {"/etc/quorate": reader.home}
+    reader.save("[node]", "node.toml", {"join_token_file.*": "", "/var/lib/quorate": reader.home / "data"} | own)
+    reader.sh("""umask 077
+        quorate secrets generate-key >secrets.key
+        quorate config validate node.toml
+        quorate serve --config node.toml &
+        until quorate probe livez; do sleep 0.1; done
+        quorate cluster init -o json | jq -r .admin_token >admin-token
+        export QUORATE_TOKEN_FILE=admin-token
+        until quorate probe readyz; do sleep 0.1; done
+        quorate team create search""")
+    reader.run("quorate budget create")
+    assert {it["subject"] for it in reader.admin("admin-token").items("/budgets")} >= {"cluster", "user:*", "key:*"}
+    reader.run("quorate snapshot save")
+    reader.sh("quorate snapshot inspect quorate-*.snapshot; quorate audit verify --file audit-*.json")
+    report = reader.run("quorate doctor", own | {"\n": " || true\n"})
+    findings = set(re.findall(r"(?m)^(?:warn|fail) +(\w+)", report))
+    # These findings depend on the machine, or on the date.
+    assert findings <= {"open", "room", "disk", "fsync", "prices"} and "are encrypted" in report, report
