@@ -70,6 +70,8 @@ struct Source<'a> {
 pub(super) struct MessageDecoder<'a> {
     /// The request.
     pub(super) root: Node<'a>,
+    /// The content that is being decoded. Its part of the index is searched faster than the whole.
+    pub(super) content: Node<'a>,
     pub(super) messages: Vec<Message<'a>>,
     /// The tools of the request, to which a message may add.
     pub(super) tools: ToolList<'a>,
@@ -80,6 +82,7 @@ pub(super) struct MessageDecoder<'a> {
 
 impl<'a> MessageDecoder<'a> {
     pub(super) fn system(&mut self, content: &'a RawValue) -> Result<(), Untranslatable> {
+        self.content = self.root.inner(content);
         let mut parts = self.parts(content)?;
         parts.retain(|part| !matches!(part, Part::Text { text: Text::Raw(raw), .. } if raw.get().starts_with(BILLING_LINE)));
         self.push("system", parts);
@@ -88,6 +91,7 @@ impl<'a> MessageDecoder<'a> {
 
     pub(super) fn message(&mut self, message: &InputMessage<'a>) -> Result<(), Untranslatable> {
         self.needs_scan |= message.tools.is_some();
+        self.content = self.root.inner(message.content);
         match (&*message.role, Text::of(message.content)) {
             ("system", _) => self.system(message.content)?,
             ("user", Some(text)) => self.push("user", vec![Part::text(text)]),
@@ -101,7 +105,7 @@ impl<'a> MessageDecoder<'a> {
 
     /// Decodes a list of blocks, or one block.
     fn read<T: Deserialize<'a>>(&self, raw: &'a RawValue) -> Result<T, Untranslatable> {
-        self.root.decode_inner(raw).map_err(|_| Untranslatable::Unreadable { field: CONTENT })
+        self.content.decode_inner(raw).map_err(|_| Untranslatable::Unreadable { field: CONTENT })
     }
 
     fn push(&mut self, role: &'static str, parts: Vec<Part<'a>>) {

@@ -6,8 +6,6 @@ use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::ops::Range;
 
-const NEAR_SPANS: usize = 12;
-
 /// One value of a text that is known to be valid JSON.
 ///
 /// Accessors never fail: a value of another type has no fields, no text and no number.
@@ -57,9 +55,10 @@ impl<'a> Node<'a> {
     pub(crate) fn inner(self, value: &'a RawValue) -> Self {
         let raw = value.get();
         let start = raw.as_ptr().addr().wrapping_sub(self.raw.as_ptr().addr());
-        let index = self.index.filter(|_| start < self.raw.len()).map(|Index { offset, spans }| Index {
-            offset: offset + start,
-            spans: if raw.len() < INDEXED_BYTES_MIN { &[] } else { spans },
+        let index = self.index.filter(|_| start < self.raw.len()).map(|Index { offset, spans }| {
+            let (offset, spans) = (offset + start, if raw.len() < INDEXED_BYTES_MIN { &[] } else { spans });
+            let spans = &spans[spans.partition_point(|span| (span.start as usize) < offset)..];
+            Index { offset, spans }.take_value_at(offset).1
         });
         Self { raw, index, is_plain: false }
     }
@@ -223,8 +222,8 @@ impl<'a> Children<'a> {
         let (length, index) = match &mut self.parent.index {
             None => (None, None),
             Some(index) => {
-                let (offset, length) = (index.offset + start, index.advance_to(index.offset + start));
-                (length, Some(Index { offset, spans: index.spans }))
+                let (length, inner) = index.take_value_at(index.offset + start);
+                (length, Some(inner))
             }
         };
         self.at = length.map_or_else(|| end_of_value(self.parent.raw.as_bytes(), start), |it| start + it);
@@ -240,18 +239,20 @@ impl<'a> Children<'a> {
 }
 
 impl Index<'_> {
-    /// Drops the spans that start up to an offset. Returns the length of the one that starts there, if any.
+    /// Drops the spans up to the end of the value at an offset. Returns its length if that is known, and its index.
     #[inline]
-    fn advance_to(&mut self, offset: usize) -> Option<usize> {
-        let is_earlier = |span: &Span| (span.start as usize) < offset;
-        if self.spans.first().is_some_and(is_earlier) {
-            // Most values have few long ones inside, so a search of the whole index is the exception.
-            let near = self.spans.iter().take(NEAR_SPANS).position(|span| !is_earlier(span));
-            self.spans = &self.spans[near.unwrap_or_else(|| self.spans.partition_point(is_earlier))..];
+    fn take_value_at(&mut self, offset: usize) -> (Option<usize>, Self) {
+        while let Some((span, rest)) = self.spans.split_first() {
+            if span.start as usize == offset && span.end > 0 {
+                let spans;
+                (spans, self.spans) = rest.split_at(rest.len().min(span.n_inner as usize));
+                return (Some((span.end - span.start) as usize), Self { offset, spans });
+            } else if span.start as usize > offset {
+                break;
+            }
+            self.spans = rest;
         }
-        let (span, rest) = self.spans.split_first().filter(|(span, _)| span.start as usize == offset)?;
-        self.spans = rest;
-        Some((span.end - span.start) as usize)
+        (None, Self { offset, spans: self.spans })
     }
 }
 

@@ -84,7 +84,14 @@ impl JsonBody {
             _ if edits.is_empty() => self.clone(),
             Content::Valid { text, index } => {
                 let (text, moves) = apply_and_track_edits(text, edits);
-                let spans = index.spans.iter().filter_map(|it| moved(*it, &moves)).collect();
+                // A replaced value keeps its entry, so that those around it keep their counts.
+                let mut start = 0;
+                let spans = index.spans.iter().map(|it| {
+                    let span = moved(*it, &moves).unwrap_or(Span { start, end: 0, n_inner: 0 });
+                    start = span.start;
+                    span
+                });
+                let spans = spans.collect();
                 Self(Content::Valid {
                     text: text.into(),
                     index: Arc::new(Index { spans, names: index.names.clone(), ..**index }),
@@ -97,11 +104,12 @@ impl JsonBody {
 
 /// Returns where a value is after some edits, unless one replaced its first or its last byte.
 #[inline]
-fn moved(Span { start, end }: Span, moves: &[Moved]) -> Option<Span> {
+fn moved(Span { start, end, n_inner }: Span, moves: &[Moved]) -> Option<Span> {
+    let length = end.checked_sub(start).filter(|length| *length > 0)?;
     // Most edits are near the start of the body.
     if let Some(last) = moves.last().filter(|last| last.old.end <= start as usize) {
         let start_now = u32::try_from(last.new_end + (start as usize - last.old.end)).ok()?;
-        return Some(Span { start: start_now, end: start_now.checked_add(end - start)? });
+        return Some(Span { start: start_now, end: start_now.checked_add(length)?, n_inner });
     }
     let new_offset = |old: u32| {
         let old = old as usize;
@@ -111,5 +119,5 @@ fn moved(Span { start, end }: Span, moves: &[Moved]) -> Option<Span> {
         }
         u32::try_from(before.last().map_or(old, |it| it.new_end + (old - it.old.end))).ok()
     };
-    Some(Span { start: new_offset(start)?, end: new_offset(end - 1)?.checked_add(1)? })
+    Some(Span { start: new_offset(start)?, end: new_offset(end - 1)?.checked_add(1)?, n_inner })
 }

@@ -17,7 +17,10 @@ const CONTAINER_BYTES: usize = 640;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Span {
     pub(super) start: u32,
+    /// It is 0 if an edit has replaced the value.
     pub(super) end: u32,
+    /// How many of the following spans are within it.
+    pub(super) n_inner: u32,
 }
 
 /// What one pass has learned of a text.
@@ -61,7 +64,7 @@ impl Scanner<'_> {
             b'"' => {
                 let end = string(self.bytes, at)?;
                 if end - at >= INDEXED_BYTES_MIN {
-                    self.spans.push(Span { start: at as u32, end: end as u32 });
+                    self.spans.push(Span { start: at as u32, end: end as u32, n_inner: 0 });
                 }
                 Some(end)
             }
@@ -78,7 +81,7 @@ impl Scanner<'_> {
         let depth_left = depth_left.checked_sub(1)?;
         self.tree_bytes += CONTAINER_BYTES;
         let slot = self.spans.len();
-        self.spans.push(Span { start: start as u32, end: 0 });
+        self.spans.push(Span { start: start as u32, end: 0, n_inner: 0 });
         let mut at = self.after_space(start + 1);
         while *self.bytes.get(at)? != close {
             if close == b'}' {
@@ -91,7 +94,8 @@ impl Scanner<'_> {
                 self.bytes.get(at).filter(|next| **next != close)?;
             }
         }
-        self.spans[slot].end = at as u32 + 1;
+        let n_inner = (self.spans.len() - slot - 1) as u32;
+        self.spans[slot] = Span { start: start as u32, end: at as u32 + 1, n_inner };
         if at + 1 - start < INDEXED_BYTES_MIN {
             self.spans.pop();
         }
