@@ -10,7 +10,7 @@ pub(crate) mod conversation;
 pub(crate) mod cost_bound_options;
 pub(crate) mod decode_content_parts;
 pub(crate) mod decode_tools;
-mod from_other_api;
+pub(crate) mod from_other_api;
 pub(crate) mod full_decode;
 mod image_url_media_type;
 mod inline_media;
@@ -28,6 +28,7 @@ pub(crate) mod scan_top_level_fields;
 pub(crate) mod splice_model_and_limit;
 mod stored_state;
 mod target_api;
+mod text_messages;
 pub(crate) mod tokenized_bound;
 pub(crate) mod unbounded_cost_reason;
 pub(crate) mod usage_bound;
@@ -40,14 +41,16 @@ use crate::wire::JsonBody;
 use crate::wire::typed_fields::StringField;
 use billable_features::Features;
 pub(crate) use billable_features::classify_tools::updated_tools;
+use builder::RequestBuilder;
 use bytes::Bytes;
 use cost_bound_options::BoundOptions;
 use message_and_media_counts::MediaCounts;
 use quorate_domain::Tokens;
 use response_format::OutputFormat;
 use routing_preferences::RoutingPreferences;
+use std::fmt;
 use std::ops::Range;
-use std::sync::{Arc, LazyLock, OnceLock};
+use std::sync::{Arc, OnceLock};
 
 /// The most bytes that a legacy completion request grows by when it is converted to a chat request.
 const FRAMING_BYTES: usize = r#""messages":[{"role":"user","content":}]"#.len() - r#""prompt":"#.len();
@@ -58,7 +61,7 @@ pub struct ChatRequest {
     operation: Operation,
     /// The body to which the positions below refer. It has no messages or tools if `deferred` is set.
     body: JsonBody,
-    /// The whole body of a request in another API, which is written only if a provider needs a translation.
+    /// The whole body of a request in another API, which is written only if something must read it.
     deferred: Option<Arc<DeferredBody>>,
     /// The offset after the body's opening brace, where fields can be inserted.
     insert_at: usize,
@@ -98,7 +101,18 @@ pub struct ChatRequest {
     preferences: Option<Box<RoutingPreferences>>,
 }
 
-type DeferredBody = LazyLock<InternalBody, Box<dyn FnOnce() -> InternalBody + Send>>;
+/// A client's request, which can be decoded again.
+pub(crate) trait Source: fmt::Debug + Send + Sync {
+    fn decode(&self) -> RequestBuilder<'_>;
+}
+
+#[derive(Debug)]
+struct DeferredBody {
+    source: Box<dyn Source>,
+    /// The length of the whole body, if it is known without writing it (see [`text_messages`]).
+    text_len: Option<usize>,
+    written: OnceLock<InternalBody>,
+}
 
 /// A request of another API in the internal format.
 #[derive(Debug)]
@@ -236,10 +250,17 @@ impl ChatRequest {
     /// Returns how many bytes of text the provider receives.
     fn text_bytes(&self) -> u64 {
         let framing = if self.wraps_prompt { FRAMING_BYTES } else { 0 };
-        let internal_media =
-            || self.deferred.as_ref().map_or(self.media.bytes, |deferred| deferred.media_bytes);
+        let internal_media = || match self.text_len() {
+            Some(_) => 0,
+            None => self.written().map_or(self.media.bytes, |written| written.media_bytes),
+        };
         let media = if self.is_translated() { internal_media() } else { self.features().media_bytes() };
-        (self.native_len.unwrap_or_else(|| self.body().len() + framing) as u64).saturating_sub(media)
+        let internal_len = || self.text_len().unwrap_or_else(|| self.body().len()) + framing;
+        (self.native_len.unwrap_or_else(internal_len) as u64).saturating_sub(media)
+    }
+
+    fn text_len(&self) -> Option<usize> {
+        self.deferred.as_ref()?.text_len
     }
 
     /// Returns the tokens that the provider adds for tools and schemas.
@@ -270,7 +291,7 @@ impl ChatRequest {
     }
 
     fn whole_body(&self) -> &JsonBody {
-        self.deferred.as_deref().map_or(&self.body, |deferred| &deferred.body)
+        self.written().map_or(&self.body, |written| &written.body)
     }
 
     /// Returns the length of the body as the client sent it.

@@ -8,6 +8,10 @@ use crate::wire::editable_json::Json;
 use crate::wire::request_error::Untranslatable;
 
 impl Fit<'_> {
+    pub(crate) const fn needs_stand_ins(&self, destination: Destination) -> bool {
+        destination.converts_functions || destination.adds_answer_tool || self.cites_documents
+    }
+
     /// Rewrites a request in the internal format. Most need nothing, and are not read.
     ///
     /// # Errors
@@ -17,7 +21,7 @@ impl Fit<'_> {
         body: JsonBody,
         destination: Destination,
     ) -> Result<JsonBody, Untranslatable> {
-        if !(destination.converts_functions || destination.adds_answer_tool || self.cites_documents) {
+        if !self.needs_stand_ins(destination) {
             return Ok(body);
         }
         let mut request = Json::of_node(body.root());

@@ -8,7 +8,8 @@ use crate::api_and_operation_enums::operation::Operation;
 use crate::api_and_operation_enums::provider_api::ProviderApi;
 use crate::chat::request::ChatRequest;
 use crate::chat::request::Destination;
-use crate::chat::request::full_decode::ParsedRequest;
+use crate::chat::request::from_other_api::SplitRequest;
+use crate::chat::request::full_decode::{ParsedRequest, Turn};
 use crate::chat::request::splice_model_and_limit::Rewrite;
 use crate::chat::sealed_reasoning_state::ReasoningKey;
 use crate::clients::completions;
@@ -23,6 +24,9 @@ use crate::wire::upstream_body::UpstreamBody;
 use quorate_domain::ReasoningHistory;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+
+/// Debug builds translate a shorter request in both ways, and compare the results.
+const CHECKED_BYTES_MAX: usize = 100_000;
 
 /// A request for one target.
 #[derive(Clone, Debug)]
@@ -54,9 +58,9 @@ impl ChatRequest {
         key: impl FnOnce() -> ReasoningKey,
     ) -> Result<PreparedRequest, Untranslatable> {
         let client = native.map_or(self.operation().client_api(), |native| native.api);
-        let Destination { api, is_native, maps_search, .. } = self.destination();
-        let mut fit = target.fit(client, api);
+        let Destination { api, is_native, .. } = self.destination();
         if is_native {
+            let mut fit = target.fit(client, api);
             let (json, own_path) = match native.and_then(|it| it.native_body(target.dialect, self, changes)) {
                 Some((json, path)) => (json, Some(path)),
                 None => (fit.stand_ins(self.rewritten(changes), self.destination())?, None),
@@ -72,22 +76,45 @@ impl ChatRequest {
             return Ok(PreparedRequest { body, translation });
         }
         native.map(NativeRequest::check_translatable).transpose()?;
+        let key = key();
+        let prepared = self.translated((target, client), native, changes, (&key, true));
+        if cfg!(debug_assertions) && native.is_some() && self.client_len() < CHECKED_BYTES_MAX {
+            let written = self.translated((target, client), native, changes, (&key, false));
+            assert_eq!(format!("{prepared:?}"), format!("{written:?}"));
+        }
+        prepared
+    }
+
+    fn translated(
+        &self,
+        (target, client): (&TargetModel<'_>, ClientApi),
+        native: Option<&NativeRequest>,
+        changes: &Rewrite<'_>,
+        (key, may_split): (&ReasoningKey, bool),
+    ) -> Result<PreparedRequest, Untranslatable> {
+        let destination @ Destination { api, maps_search, .. } = self.destination();
+        let mut fit = target.fit(client, api);
+        fit.cites_documents = api == ProviderApi::Bedrock && fit.is_claude && self.wants_citations();
         // Any edit copies the body. The model is replaced after decoding, and translated streams always report usage.
-        let mut internal =
-            self.rewritten(&Rewrite { output_limit: changes.output_limit, ..Rewrite::default() });
+        let limit = Rewrite { output_limit: changes.output_limit, ..Rewrite::default() };
+        let split = (may_split && !fit.needs_stand_ins(destination)).then(|| self.split(&limit)).flatten();
+        let (mut internal, turns) = match split {
+            Some(SplitRequest { rest, turns }) => (rest, Some((turns, self.client_len()))),
+            None => (self.rewritten(&limit), None),
+        };
         if self.operation() == Operation::Completions {
             internal = JsonBody::new(completions::request::decode(internal.bytes())?);
         }
         let with_own_name = |error| native.map_or(error, |native| native.with_own_schema_name(error));
-        fit.cites_documents = api == ProviderApi::Bedrock && fit.is_claude && self.wants_citations();
         let internal = fit
-            .stand_ins(internal, self.destination())
+            .stand_ins(internal, destination)
             .map_err(|error| with_own_name(in_clients_terms(client, error)))?;
         let cites_documents = fit.cites_documents;
         let search =
             if maps_search { Search::Mapped { calls: self.search_calls() } } else { Search::Unavailable };
         let (TranslatedRequest { path, body, mut ignored }, translation) =
-            translate(fit, target, (&internal, changes.model), key(), search).map_err(with_own_name)?;
+            translate(fit, target, (&internal, turns, changes.model), key.clone(), search)
+                .map_err(with_own_name)?;
         ignored.splice(..0, native.into_iter().flat_map(|native| native.losses.ignored.iter().cloned()));
         if cites_documents {
             ignored
@@ -99,17 +126,22 @@ impl ChatRequest {
 }
 
 /// Fits a request in the internal format and encodes it. Fields are reported by the client's names.
+///
+/// `turns` are its messages and the size of the whole request, if `internal` lacks them.
 pub(super) fn translate(
     mut fit: Fit<'_>,
     target: &TargetModel<'_>,
-    (internal, model): (&JsonBody, Option<&str>),
+    (internal, turns, model): (&JsonBody, Option<(Vec<Turn<'_>>, usize)>, Option<&str>),
     key: ReasoningKey,
     search: Search,
 ) -> Result<(TranslatedRequest, Translation), Untranslatable> {
     let client = fit.client;
-    let mut fit_and_encode = || {
+    let fit_and_encode = || {
         let internal = fit.parameters(internal)?;
         let mut parsed = ParsedRequest::read(internal.root())?;
+        if let Some(turns) = turns {
+            (parsed.turns, parsed.n_bytes) = turns;
+        }
         parsed.model = model.map_or(parsed.model, Into::into);
         let renamed = fit.conversation(&mut parsed, &key, search)?;
         Ok((encode(parsed, &fit, target)?, renamed))

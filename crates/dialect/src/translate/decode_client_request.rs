@@ -3,8 +3,9 @@
 use super::native_or_translated::NativeRequest;
 use super::strip_undecodable_conversation;
 use crate::api_and_operation_enums::client_api::ClientApi;
+use crate::chat::request::builder::RequestBuilder;
 use crate::chat::request::native_body_rewrite::NativeBody;
-use crate::chat::request::{ChatRequest, scan_top_level_fields};
+use crate::chat::request::{ChatRequest, Source, scan_top_level_fields};
 use crate::clients::gemini::interaction::Interaction;
 use crate::clients::responses::detect_stored_state::StoredState;
 use crate::clients::unsupported_fields::DecodedRequest;
@@ -16,6 +17,22 @@ use crate::wire::request_error::{InvalidRequest, Untranslatable};
 use bytes::Bytes;
 
 type Decoder = for<'a> fn(Node<'a>, &'a UrlParams) -> Result<DecodedRequest<'a>, Untranslatable>;
+
+/// A request that its decoder has accepted.
+#[derive(Debug)]
+struct ClientRequest {
+    body: JsonBody,
+    url_params: UrlParams,
+    decode: Decoder,
+}
+
+impl Source for ClientRequest {
+    fn decode(&self) -> RequestBuilder<'_> {
+        (self.decode)(self.body.root(), &self.url_params)
+            .expect("decoding is pure, and has succeeded once")
+            .builder
+    }
+}
 
 impl ClientApi {
     /// Decodes a chat request, parts of which may be in its URL. Returns it in the internal format, together
@@ -72,12 +89,8 @@ impl ClientApi {
         let DecodedRequest { mut builder, losses, has_web_search } = decoded;
         // The decoder has not seen a conversation that was stripped.
         builder.n_text_messages.take_if(|_| untranslatable.is_some());
-        let again = (source.clone(), url_params.clone());
-        let write_again = move || {
-            let decoded = decode(again.0.root(), &again.1).expect("decoding is pure, and has succeeded once");
-            decoded.builder.body(again.0.bytes().len())
-        };
-        let mut internal = ChatRequest::of_other_api((self, body), builder, write_again)?;
+        let source = Box::new(ClientRequest { body: source.clone(), url_params: url_params.clone(), decode });
+        let mut internal = ChatRequest::of_other_api((self, body), builder, source)?;
         let stored_state =
             if self == Self::Responses { StoredState::of(body.root()) } else { StoredState::default() };
         internal.set_uses_stored_context(stored_state.uses_stored_context);

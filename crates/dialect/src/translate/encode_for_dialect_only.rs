@@ -77,7 +77,7 @@ impl Dialect {
         let name = name.ok_or(Untranslatable::Unreadable { field: "model" })?;
         let target = TargetModel { dialect: self, name: &name, limit_field, ..TargetModel::default() };
         let fit = target.fit(client, ProviderApi::of(self));
-        Ok(translate(fit, &target, (body, None), ReasoningKey::default(), Search::Unavailable)?.0)
+        Ok(translate(fit, &target, (body, None, None), ReasoningKey::default(), Search::Unavailable)?.0)
     }
 }
 

@@ -123,20 +123,20 @@ pub(crate) struct File<'a> {
 /// A tool call by the model.
 #[derive(Serialize)]
 pub(crate) struct Call<'a> {
-    id: Cow<'a, str>,
+    pub(super) id: Cow<'a, str>,
     #[serde(rename = "type")]
     kind: &'static str,
-    function: FunctionCall<'a>,
+    pub(super) function: FunctionCall<'a>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) cache_control: Option<&'a RawValue>,
 }
 
 #[derive(Serialize)]
-struct FunctionCall<'a> {
-    name: Cow<'a, str>,
+pub(super) struct FunctionCall<'a> {
+    pub(super) name: Cow<'a, str>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    namespace: Option<Cow<'a, str>>,
-    arguments: Cow<'a, str>,
+    pub(super) namespace: Option<Cow<'a, str>>,
+    pub(super) arguments: Cow<'a, str>,
 }
 
 /// A tool that the model may call.

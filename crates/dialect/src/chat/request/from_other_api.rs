@@ -5,9 +5,11 @@
 
 use super::billable_features::Features;
 use super::builder::RequestBuilder;
+use super::full_decode::Turn;
 use super::message_and_media_counts::MediaCounts;
 use super::parse_body::{n_choices, n_messages};
-use super::{ChatRequest, DeferredBody, InternalBody, Scanned, scan_top_level_fields};
+use super::splice_model_and_limit::Rewrite;
+use super::{ChatRequest, DeferredBody, InternalBody, Scanned, Source, scan_top_level_fields, text_messages};
 use crate::api_and_operation_enums::client_api::ClientApi;
 use crate::api_and_operation_enums::operation::Operation;
 use crate::wire::JsonBody;
@@ -15,27 +17,53 @@ use crate::wire::editable_json::Json;
 use crate::wire::request_error::InvalidRequest;
 use crate::wire::splice::Edit;
 use std::mem;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
+
+/// A request for a translation, whose messages are already decoded.
+pub(crate) struct SplitRequest<'a> {
+    /// The request in the internal format, with an empty list of messages.
+    pub(crate) rest: JsonBody,
+    pub(crate) turns: Vec<Turn<'a>>,
+}
 
 impl ChatRequest {
     /// Takes the decoded request, and scans the body that the client sent.
     ///
-    /// `write_again` must return the body of an equal `builder`.
+    /// `source` must decode to an equal `builder`.
     pub(crate) fn of_other_api(
         (api, native): (ClientApi, &JsonBody),
         mut builder: RequestBuilder<'_>,
-        write_again: impl FnOnce() -> JsonBody + Send + 'static,
+        source: Box<dyn Source>,
     ) -> Result<Self, InvalidRequest> {
         let features = Features::of_decoded(api, native, builder.n_text_messages);
         let scanned = Some(Arc::new(Scanned { api, body: native.clone(), features }));
         let Some(media) = MediaCounts::of_builder(&builder) else {
             return Ok(Self { scanned, ..Self::of_internal(&builder.body(native.bytes().len()))? });
         };
+        let added_len = text_messages::written_len(&builder);
         let (messages, tools) = (mem::take(&mut builder.messages), mem::take(&mut builder.tools));
         let [n_messages, n_tools] = [messages.len(), tools.len()].map(|n| n.try_into().unwrap_or(u32::MAX));
-        let deferred =
-            Some(Arc::new(DeferredBody::new(Box::new(move || InternalBody::of(write_again(), media)))));
-        Ok(Self { scanned, deferred, media, n_messages, n_tools, ..Self::of_internal(&builder.body(0))? })
+        let rest = builder.body(0);
+        let text_len = added_len.map(|added| rest.bytes().len() + added);
+        let deferred = Some(Arc::new(DeferredBody { source, text_len, written: OnceLock::new() }));
+        Ok(Self { scanned, deferred, media, n_messages, n_tools, ..Self::of_internal(&rest)? })
+    }
+
+    /// Returns the whole body of a request in another API. The first call writes it.
+    pub(super) fn written(&self) -> Option<&InternalBody> {
+        let DeferredBody { source, text_len, written } = self.deferred.as_deref()?;
+        Some(written.get_or_init(|| {
+            let body = source.decode().body(self.client_len());
+            debug_assert!(text_len.is_none_or(|len| len == body.bytes().len()), "{text_len:?} {body:?}");
+            InternalBody::of(body, self.media)
+        }))
+    }
+
+    /// Returns the request with these changes, if its messages need not be written.
+    pub(crate) fn split(&self, changes: &Rewrite<'_>) -> Option<SplitRequest<'_>> {
+        let mut builder = self.deferred.as_ref().filter(|it| it.text_len.is_some())?.source.decode();
+        let turns = mem::take(&mut builder.messages).into_iter().map(text_messages::turn).collect();
+        Some(SplitRequest { rest: self.edit(&builder.body(0), self.edits(changes)), turns })
     }
 
     /// Adds parameters to the request in the internal format. They must not be billable.
@@ -71,9 +99,8 @@ impl ChatRequest {
         Self::of(Operation::Chat, (body, text), &fields, (n_messages(fields.messages)?, n_choices(fields.n)?))
     }
 
-    /// Applies edits of the fields that this request has located to its whole body.
-    pub(super) fn edit_whole_body(&self, mut edits: Vec<Edit<'_>>) -> JsonBody {
-        let whole = self.whole_body();
+    /// Applies edits of the fields that this request has located to a body that has more of its messages or tools.
+    pub(super) fn edit(&self, whole: &JsonBody, mut edits: Vec<Edit<'_>>) -> JsonBody {
         // The messages and the tools are written together, so each other field is before or after both.
         if let Some(messages) = self.deferred.as_ref().and_then(|_| self.body.root().get("messages")) {
             let (start, added) =

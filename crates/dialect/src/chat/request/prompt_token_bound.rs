@@ -94,9 +94,14 @@ impl ChatRequest {
     }
 
     pub(super) fn text_bound(&self) -> Tokens {
-        let sent = if self.is_translated() { self.body() } else { self.native().1 };
+        let of_client = || *self.growth[0].get_or_init(|| normalisation_growth(self.native().1));
+        let of_translation = || match self.text_len() {
+            // Its texts are then the client's own, or were checked when they were measured.
+            Some(_) if of_client() == 0 => normalisation_growth(self.body.bytes()),
+            Some(_) | None => normalisation_growth(self.body()),
+        };
         let growth =
-            self.growth[usize::from(self.is_translated())].get_or_init(|| normalisation_growth(sent));
+            if self.is_translated() { *self.growth[1].get_or_init(of_translation) } else { of_client() };
         Tokens::new(self.text_bytes() + growth)
     }
 

@@ -47,13 +47,17 @@ impl ChatRequest {
     }
 
     pub(crate) fn rewritten(&self, rewrite: &Rewrite<'_>) -> JsonBody {
+        self.edit(self.whole_body(), self.edits(rewrite))
+    }
+
+    pub(super) fn edits<'a>(&self, rewrite: &Rewrite<'a>) -> Vec<Edit<'a>> {
         let mut edits = Vec::new();
         edits.extend(rewrite.model.and_then(|model| self.model.edit_to(model, self.body.bytes())));
         self.edit_output_limit(rewrite.output_limit, &mut edits);
         if rewrite.include_usage && self.stream() {
             edits.extend(self.usage_edit());
         }
-        self.edit_whole_body(edits)
+        edits
     }
 
     fn edit_output_limit(&self, limit: Option<(OutputLimitField, Tokens)>, edits: &mut Vec<Edit<'_>>) {
