@@ -4,6 +4,9 @@
 use super::column::{Column, Nesting};
 use super::spool_encoding::take_cell_of;
 
+/// The encoder gives way after this many rows, which take a few tenths of a millisecond.
+pub(super) const ROWS_PER_TURN: usize = 1_024;
+
 /// Consecutive rows that have the same cells in one column.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Run<'a> {
@@ -23,7 +26,10 @@ pub(super) fn split<'a, R>(columns: &[Column<R>], rows: &[&'a [u8]]) -> Vec<Vec<
         (0..columns.len()).map(|at| (columns[at].tag, is_plain(at), begins_collection(at))).collect();
     let (mut open, mut closed) = (vec![Run::default(); columns.len()], vec![Vec::new(); columns.len()]);
     let mut previous: &[u8] = &[];
-    for &row in rows {
+    for (number, &row) in (1_usize..).zip(rows) {
+        if number.is_multiple_of(ROWS_PER_TURN) {
+            give_way();
+        }
         let (mut rest, mut n_items) = (row, 1);
         let mut n_equal = common_prefix(rest, previous);
         for ((run, closed), &(tag, is_plain, begins_collection)) in
@@ -50,6 +56,11 @@ pub(super) fn split<'a, R>(columns: &[Column<R>], rows: &[&'a [u8]]) -> Vec<Vec<
     }
     closed.iter_mut().zip(open).for_each(|(closed, run)| closed.push(run));
     closed
+}
+
+/// Lets the requests that wait for this core go first. The kernel would let a file's encoder keep it for milliseconds.
+pub(super) fn give_way() {
+    std::thread::yield_now();
 }
 
 fn common_prefix(one: &[u8], other: &[u8]) -> usize {

@@ -1,7 +1,7 @@
 //! Writes Parquet files of one row group, column by column.
 
 use super::column::{Column, ColumnKind, ColumnShape, Nesting, Row};
-use super::column_runs::{Run, split};
+use super::column_runs::{ROWS_PER_TURN, Run, give_way, split};
 use super::frame::{append_frame, own_payloads};
 use super::spool_encoding::{RawCell, encode_row, take_cell_of};
 use bytes::Bytes;
@@ -22,6 +22,8 @@ pub(super) const KEY: &str = "key";
 const BLOOM_FILTERS: [(&str, f64); 2] = [(REQUEST_ID, 0.001), (KEY, 0.02)];
 /// Runs go to the encoder once they have this many cells, so that short ones are still in the CPU's cache.
 const BATCH_CELLS: usize = 1_024;
+/// A page is compressed at once, without giving way.
+const PAGE_BYTES: usize = 64 << 10;
 /// In a smaller file, a compressor for each column costs more than it saves.
 const COMPRESSED_ROWS_MIN: usize = 64;
 
@@ -114,6 +116,7 @@ fn properties(shapes: &[ColumnShape], n_rows: usize) -> WriterProperties {
         .set_compression(compression)
         .set_statistics_enabled(EnabledStatistics::None)
         .set_offset_index_disabled(true)
+        .set_data_page_size_limit(PAGE_BYTES)
         .set_dictionary_enabled(false);
     for shape in shapes {
         builder = match shape.kind {
@@ -174,6 +177,9 @@ fn write_runs<R, T: DataType>(
     let (mut values, mut definitions, mut repetitions) = (Vec::new(), Vec::new(), Vec::new());
     for (at, &Run { mut cells, n_items, n_rows }) in runs.iter().enumerate().filter(|(_, run)| run.n_rows > 0)
     {
+        if (at + 1).is_multiple_of(ROWS_PER_TURN) {
+            give_way();
+        }
         let (n_items, n_rows) = (n_items as usize, n_rows as usize);
         let (first_value, first_level) = (values.len(), definitions.len());
         definitions.resize(first_level + n_items.max(1), if n_items == 0 { 0 } else { defined - 1 });
