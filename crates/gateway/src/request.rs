@@ -66,7 +66,9 @@ pub use payer::Payer;
 pub(crate) use provider_fault::ProviderFault;
 pub(crate) use realtime_turn::Turn;
 pub(crate) use requested_output::{OutputExtent, longest_output};
-pub(crate) use response_channel::{Client, StreamSender, is_event_stream, response_from, streamed_body};
+pub(crate) use response_channel::{
+    Client, StreamSender, is_event_stream, response_from, streamed_body, when_woken,
+};
 pub(crate) use routing_attributes::Attributes;
 pub(crate) use routing_notes::{RoutingNotes, RoutingReason};
 pub(crate) use routing_preferences::{EncryptedInput, Preferences};

@@ -80,13 +80,9 @@ impl DisconnectPolicy {
         cut_off.run_until_cancelled(wait).await;
     }
 
-    pub(crate) fn is_cut_off(&self) -> bool {
-        self.cut_off.is_cancelled()
-    }
-
     /// Resolves when the node cuts the attempt off.
-    pub(crate) async fn cut_off(&self) {
-        self.cut_off.cancelled().await;
+    pub(crate) fn cut_off(&self) -> impl Future<Output = ()> + use<> {
+        self.cut_off.clone().cancelled_owned()
     }
 }
 

@@ -5,13 +5,14 @@ use axum::BoxError;
 use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
-use futures_util::{TryStream, TryStreamExt as _};
+use futures_util::stream::FuturesUnordered;
+use futures_util::{StreamExt as _, TryStream, TryStreamExt as _};
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, StatusCode};
 use http_body::{Body as HttpBody, Frame};
 use std::io;
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 
@@ -155,18 +156,10 @@ impl StreamSender {
         self.is_connected && !self.chunks.is_closed()
     }
 
-    /// Resolves some time after the client has disconnected. The body does not end before it is dropped.
-    pub(crate) fn disconnected_for(&self, time: Duration) -> impl Future<Output = ()> + use<> {
+    /// Resolves when the client disconnects. The body does not end before it is dropped.
+    pub(crate) fn disconnected(&self) -> impl Future<Output = ()> + use<> {
         let chunks = self.chunks.clone();
-        async move {
-            chunks.closed().await;
-            tokio::time::sleep(time).await;
-        }
-    }
-
-    /// Resolves when the client disconnects.
-    pub(crate) async fn disconnected(&self) {
-        self.chunks.closed().await;
+        async move { chunks.closed().await }
     }
 }
 
@@ -201,6 +194,15 @@ impl HttpBody for StreamBody {
             None => self.chunks.poll_recv(context).map(|chunk| chunk.map(|bytes| Ok(Frame::data(bytes)))),
         }
     }
+}
+
+/// Polls a future only when it was woken. A stream's task runs for every event, and each poll of a drain or a
+/// revocation takes a lock that all streams share.
+pub(crate) fn when_woken<F: Future>(future: F) -> impl Future<Output = F::Output> + Unpin {
+    let mut alone = FuturesUnordered::from_iter([future]);
+    std::future::poll_fn(move |context| {
+        ready!(alone.poll_next_unpin(context)).map_or(Poll::Pending, Poll::Ready)
+    })
 }
 
 pub(crate) fn response_from(status: StatusCode, headers: HeaderMap, body: Body) -> Response {

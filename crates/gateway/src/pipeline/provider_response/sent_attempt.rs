@@ -21,17 +21,15 @@ pub(in crate::pipeline) struct SentAttempt {
 
 impl SentAttempt {
     /// Resolves when an open stream must stop: its key is revoked and cuts streams, or the node cuts it off.
-    pub(in crate::pipeline) async fn interrupted(&self) -> RequestError {
-        tokio::select! {
-            biased;
-            reason = self.guard.revoked(), if self.guard.cuts_streams() => reason,
-            () = self.disconnect.cut_off() => RequestError::CutOff,
+    pub(in crate::pipeline) fn interrupted(&self) -> impl Future<Output = RequestError> + use<> {
+        let (guard, cut_off) = (Arc::clone(&self.guard), self.disconnect.cut_off());
+        async move {
+            tokio::select! {
+                biased;
+                reason = guard.revoked(), if guard.cuts_streams() => reason,
+                () = cut_off => RequestError::CutOff,
+            }
         }
-    }
-
-    /// Returns `false` if [`SentAttempt::interrupted`] would not resolve now.
-    pub(in crate::pipeline) fn may_be_interrupted(&self) -> bool {
-        self.disconnect.is_cut_off() || (self.guard.cuts_streams() && self.guard.check().is_err())
     }
 
     /// Notes that the provider's connection closes now, which limits the charge without usage. `prompt` is what

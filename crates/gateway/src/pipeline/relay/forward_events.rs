@@ -8,7 +8,7 @@ use crate::error::{RequestError, attempt_error};
 use crate::node_context::NodeContext;
 use crate::pipeline::deduplicate::IdempotencyRecord;
 use crate::pipeline::provider_response::EventStream;
-use crate::request::{Client, Exchange, Outcome, StreamSender};
+use crate::request::{Client, Exchange, Outcome, StreamSender, when_woken};
 use bytes::Bytes;
 use quorate_dialect::chat::StreamEnd;
 
@@ -26,7 +26,15 @@ pub(super) async fn relay(
         record.capture_head(status, &stream.headers);
     }
     let mut sender = client.start_stream(status, std::mem::take(&mut stream.headers));
-    let mut forwarder = Forwarder { stream: &mut stream, sender: &mut sender, record: record.as_deref_mut() };
+    let (interrupted, disconnected) =
+        (when_woken(stream.attempt.interrupted()), when_woken(sender.disconnected()));
+    let forwarder = Forwarder {
+        stream: &mut stream,
+        sender: &mut sender,
+        record: record.as_deref_mut(),
+        interrupted,
+        disconnected,
+    };
     let stop = forwarder.run(services.node).await.unwrap_or_else(Stop::Interrupted);
     exchange.skip_wait();
     Box::pin(end(services, exchange, (stream, stop), record, sender)).await;
@@ -35,10 +43,12 @@ pub(super) async fn relay(
 
 /// Copies events from the provider to the client. Its methods fail with the reason when the stream is
 /// interrupted.
-struct Forwarder<'a> {
+struct Forwarder<'a, I, D> {
     stream: &'a mut EventStream,
     sender: &'a mut StreamSender,
     record: Option<&'a mut IdempotencyRecord>,
+    interrupted: I,
+    disconnected: D,
 }
 
 /// The result of one read from the provider.
@@ -50,12 +60,9 @@ enum Read {
     Abandoned,
 }
 
-impl Forwarder<'_> {
+impl<I: Future<Output = RequestError> + Unpin, D: Future<Output = ()> + Unpin> Forwarder<'_, I, D> {
     /// Forwards every event but the final one.
-    async fn run(&mut self, node: &NodeContext) -> Result<Stop, RequestError> {
-        if self.stream.attempt.guard.cuts_streams() {
-            self.stream.attempt.guard.check()?;
-        }
+    async fn run(mut self, node: &NodeContext) -> Result<Stop, RequestError> {
         let buffered = std::mem::take(&mut self.stream.buffered).freeze();
         self.send(buffered).await?;
         while self.stream.final_event.is_empty() && !self.stream.reader.progress().done {
@@ -90,9 +97,11 @@ impl Forwarder<'_> {
         if let Some(record) = &mut self.record {
             record.capture_chunk(&chunk);
         }
-        let sent =
-            if self.stream.attempt.may_be_interrupted() { Err(chunk) } else { self.sender.try_send(chunk) };
-        let Err(chunk) = sent else { return Ok(()) };
+        // After a pause of the process, a chunk can come before the timer that reports the revocation.
+        if self.stream.attempt.guard.cuts_streams() {
+            self.stream.attempt.guard.check()?;
+        }
+        let Err(chunk) = self.sender.try_send(chunk) else { return Ok(()) };
         // Boxed, so that its timers do not enlarge every stream.
         Box::pin(self.wait_and_send(chunk)).await
     }
@@ -104,7 +113,7 @@ impl Forwarder<'_> {
         let (time_left, timeout) = self.stream.body.time_left();
         tokio::select! {
             biased;
-            reason = self.stream.attempt.interrupted() => Err(reason),
+            reason = &mut self.interrupted => Err(reason),
             () = self.sender.send(chunk) => Ok(()),
             () = tokio::time::sleep(time_left) => Err(attempt_error(&timeout)),
         }
@@ -116,9 +125,9 @@ impl Forwarder<'_> {
             tokio::select! {
                 // The interruption comes first, so that no chunk is forwarded after it.
                 biased;
-                reason = attempt.interrupted() => return Err(reason),
+                reason = &mut self.interrupted => return Err(reason),
                 // The next read takes the branch below.
-                () = self.sender.disconnected() => return Ok(Read::Chunk(Bytes::new())),
+                () = &mut self.disconnected => return Ok(Read::Chunk(Bytes::new())),
                 read = body.next_chunk() => read,
             }
         } else {

@@ -9,10 +9,11 @@ use crate::guardrails::{Document, External, ExternalStream, blocked};
 use crate::pipeline::cache::Fill;
 use crate::pipeline::finish::OpenRecord;
 use crate::pipeline::services::Services;
-use crate::request::{Client, StreamSender, X_REQUEST_ID, is_event_stream};
+use crate::request::{Client, StreamSender, X_REQUEST_ID, is_event_stream, when_woken};
 use axum::body::{Body, to_bytes};
 use axum::response::{IntoResponse, Response};
 use bytes::{Bytes, BytesMut};
+use futures_util::FutureExt as _;
 use http::header::{CONNECTION, CONTENT_LENGTH};
 use http::{HeaderMap, HeaderName};
 use quorate_cache::Entry;
@@ -23,6 +24,7 @@ use quorate_guardrails::{Progress, Screen};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
+use tokio::time::sleep;
 
 /// SDKs disconnect at the last event, a moment before the stream ends and can be stored.
 const END_TIMEOUT: Duration = Duration::from_millis(50);
@@ -124,9 +126,9 @@ impl Output {
         let (cut_off, guard) = (self.services.node.drain.cut_off(), Arc::clone(&self.guard));
         let forwarded = tokio::select! {
             biased;
-            reason = guard.revoked(), if guard.cuts_streams() => Err(Stop::Revoked(reason)),
+            reason = when_woken(guard.revoked()), if guard.cuts_streams() => Err(Stop::Revoked(reason)),
             forwarded = self.forward(ReadAhead::new(body), &mut rewriter, &mut external, &mut sender) => forwarded,
-            () = async { cut_off.cancelled().await; tokio::time::sleep(CUT_OFF_TIMEOUT).await } => Err(Stop::Aborted),
+            () = when_woken(cut_off.cancelled().then(|()| sleep(CUT_OFF_TIMEOUT))) => Err(Stop::Aborted),
         };
         let is_revoked = matches!(forwarded, Err(Stop::Revoked(_)));
         let whole = match forwarded {
@@ -178,7 +180,7 @@ impl Output {
         let services = Arc::clone(&self.services);
         let via = (&*services.node, &services.targets.providers);
         let mut whole = self.fill.is_some().then(BytesMut::new);
-        let mut client_left = std::pin::pin!(sender.disconnected_for(END_TIMEOUT));
+        let mut client_left = when_woken(sender.disconnected().then(|()| sleep(END_TIMEOUT)));
         loop {
             let chunk = tokio::select! {
                 biased;
