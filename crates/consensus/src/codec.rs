@@ -20,8 +20,7 @@ use bincode::de::{BorrowDecode, BorrowDecoder};
 use bincode::error::DecodeError;
 use bincode::serde::BorrowCompat;
 use envelope::{LAYOUT, STATE_MAX};
-use serde::Serialize;
-use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 
 /// Encodes a record in its envelope.
 pub(crate) fn encode<T: Serialize>(kind: Kind, value: &T) -> Vec<u8> {
@@ -31,12 +30,15 @@ pub(crate) fn encode<T: Serialize>(kind: Kind, value: &T) -> Vec<u8> {
 }
 
 /// Decodes a record from its envelope, which must span all of `bytes`.
-pub(crate) fn decode<T: DeserializeOwned>(kind: Kind, bytes: &[u8]) -> Result<T, CodecError> {
+pub(crate) fn decode<'de, T: Deserialize<'de>>(kind: Kind, bytes: &'de [u8]) -> Result<T, CodecError> {
     decode_payload(kind, open(kind, bytes)?)
 }
 
 /// Decodes the output of [`append`], with the size limit of `kind`.
-pub(crate) fn decode_payload<T: DeserializeOwned>(kind: Kind, payload: &[u8]) -> Result<T, CodecError> {
+pub(crate) fn decode_payload<'de, T: Deserialize<'de>>(
+    kind: Kind,
+    payload: &'de [u8],
+) -> Result<T, CodecError> {
     match bincode::borrow_decode_from_slice_with_context(payload, LAYOUT, kind) {
         Ok((Limited(value), used)) if used == payload.len() => Ok(value),
         Ok((_, used)) => Err(CodecError::Length { claimed: used as u64, present: payload.len() as u64 }),
@@ -47,7 +49,7 @@ pub(crate) fn decode_payload<T: DeserializeOwned>(kind: Kind, payload: &[u8]) ->
 /// A value that is decoded within the size limit of its record's kind.
 struct Limited<T>(T);
 
-impl<'de, T: DeserializeOwned> BorrowDecode<'de, Kind> for Limited<T> {
+impl<'de, T: Deserialize<'de>> BorrowDecode<'de, Kind> for Limited<T> {
     fn borrow_decode<D: BorrowDecoder<'de, Context = Kind>>(decoder: &mut D) -> Result<Self, DecodeError> {
         // bincode's limit is a constant, so a smaller kind starts with the difference counted as read.
         let excess = STATE_MAX - decoder.context().bytes_max();

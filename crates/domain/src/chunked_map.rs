@@ -74,7 +74,7 @@ impl<K: Clone + Ord, V: Clone> ChunkedMap<K, V> {
     where
         V: Default,
     {
-        let (chunk, index) = match self.position(&key) {
+        let (chunk, index) = match self.position_for_insert(&key) {
             (chunk, Ok(index)) => (chunk, index),
             (chunk, Err(index)) => self.insert_at(chunk, index, (key, V::default())),
         };
@@ -83,7 +83,7 @@ impl<K: Clone + Ord, V: Clone> ChunkedMap<K, V> {
 
     /// Adds or replaces a key's value.
     pub fn insert(&mut self, key: K, value: V) {
-        match self.position(&key) {
+        match self.position_for_insert(&key) {
             (chunk, Ok(index)) => self.entries_mut(chunk)[index].1 = value,
             (chunk, Err(index)) => _ = self.insert_at(chunk, index, (key, value)),
         }
@@ -140,6 +140,15 @@ impl<K: Clone + Ord, V: Clone> ChunkedMap<K, V> {
 
     fn entries_mut(&mut self, chunk: usize) -> &mut Vec<(K, V)> {
         Arc::make_mut(&mut self.chunks[chunk].entries)
+    }
+
+    /// A snapshot's keys come in rising order, and need no search.
+    fn position_for_insert(&self, key: &K) -> (usize, Result<usize, usize>) {
+        match self.chunks.last().filter(|last| last.entries.last().is_some_and(|(highest, _)| highest < key))
+        {
+            Some(last) => (self.chunks.len() - 1, Err(last.entries.len())),
+            None => self.position(key),
+        }
     }
 
     fn position(&self, key: &K) -> (usize, Result<usize, usize>) {

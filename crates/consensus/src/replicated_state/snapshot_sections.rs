@@ -5,11 +5,12 @@
 //! Levels 1 to 4 are released, and a release rejects a section that it does not know.
 
 use crate::codec::{self, CodecError, Kind, Part};
-use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
 use std::io;
+
+const PARALLEL_BYTES_MIN: usize = 256 << 10;
 
 /// The parts of the state that are to be written, by name.
 #[derive(Default)]
@@ -29,21 +30,37 @@ impl<'a> SectionWriter<'a> {
 }
 
 /// Encoded parts of the state, by name.
-pub(super) struct Sections(BTreeMap<String, Bytes>);
+pub(super) struct Sections<'a>(BTreeMap<String, &'a [u8]>);
 
-impl Sections {
-    pub(super) fn decode(kind: Kind, bytes: &[u8]) -> Result<Self, CodecError> {
+impl<'a> Sections<'a> {
+    pub(super) fn decode(kind: Kind, bytes: &'a [u8]) -> Result<Self, CodecError> {
         codec::decode(kind, bytes).map(Self)
     }
 
     /// Reads and removes a section, if it is there.
     pub(super) fn take<T: DeserializeOwned>(&mut self, name: &str) -> Result<Option<T>, CodecError> {
-        self.0.remove(name).map(|bytes| codec::decode_payload(Kind::StateV2, &bytes)).transpose()
+        self.0.remove(name).map(|bytes| codec::decode_payload(Kind::StateV2, bytes)).transpose()
     }
 
     /// Reads and removes a section that every snapshot has.
     pub(super) fn require<T: DeserializeOwned>(&mut self, name: &str) -> Result<T, CodecError> {
         self.take(name)?.ok_or_else(|| unreadable(format!("the section {name:?} is missing")))
+    }
+
+    /// Does the same for two sections. Large ones are decoded side by side.
+    pub(super) fn require_both<A: DeserializeOwned + Send, B: DeserializeOwned>(
+        &mut self,
+        [one, other]: [&str; 2],
+    ) -> Result<(A, B), CodecError> {
+        if self.0.get(one).is_none_or(|bytes| bytes.len() < PARALLEL_BYTES_MIN) {
+            return Ok((self.require(one)?, self.require(other)?));
+        }
+        let mut apart = Sections(self.0.remove_entry(one).into_iter().collect());
+        std::thread::scope(|scope| {
+            let first = scope.spawn(move || apart.require(one));
+            let second = self.require(other)?;
+            Ok((first.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?, second))
+        })
     }
 
     /// Fails if a section was not read: going on without it would lose state.
@@ -71,8 +88,19 @@ mod tests {
         bytes
     }
 
-    fn stored() -> Sections {
-        Sections::decode(Kind::StateV2, &encoded()).unwrap()
+    fn stored() -> Sections<'static> {
+        Sections::decode(Kind::StateV2, encoded().leak()).unwrap()
+    }
+
+    #[test]
+    fn two_sections_are_read_and_removed_whichever_is_large() {
+        let (mut sections, text) = (stored(), "text".repeat(100_000));
+        assert_eq!(sections.require_both(["later", "known"]), Ok((text.clone(), 7_u64)));
+        assert_eq!(
+            (sections.finish(), stored().require_both(["known", "later"])),
+            (Ok(()), Ok((7_u64, text)))
+        );
+        assert!(stored().require_both::<u64, u64>(["later", "known"]).is_err());
     }
 
     #[test]

@@ -128,6 +128,7 @@ impl SnapshotState {
         let mut sections = Sections::decode(kind, bytes)?;
         let (time, applied, history, leads) = sections.require("progress")?;
         let StoredServices(services) = sections.take("service_options")?.unwrap_or_default();
+        let (catalog, ledger): (Catalog, Ledger) = sections.require_both(["catalog", "ledger"])?;
         let mut frozen = Self {
             time,
             applied,
@@ -135,8 +136,7 @@ impl SnapshotState {
             leads,
             members: sections.require("members")?,
             dedup: sections.require("dedup")?,
-            catalog: sections
-                .require::<Catalog>("catalog")?
+            catalog: catalog
                 .with_receivers(sections.take("receivers")?.map(|StoredReceivers(it)| it).unwrap_or_default())
                 .with_mcp_tables(sections.take("mcp")?.map(|StoredMcp(it)| it).unwrap_or_default())
                 .with_learning(sections.take("learning")?.map(StoredLearning::into_table).unwrap_or_default())
@@ -155,8 +155,7 @@ impl SnapshotState {
                 .with_content_tables(sections.take("content")?.unwrap_or_default())
                 .with_access_tables(sections.take("access")?.unwrap_or_default())
                 .with_tenancy_tables(sections.take("tenancy")?.map(|StoredTenancy(tables)| tables)),
-            ledger: sections
-                .require::<Ledger>("ledger")?
+            ledger: ledger
                 .with_increases(sections.take("increases")?.unwrap_or_default())
                 .with_end_user_shares(sections.take("end_user_shares")?.unwrap_or_default())
                 .with_direct_grants(sections.take("direct_grants")?.unwrap_or_default())

@@ -81,9 +81,8 @@ impl BudgetTable {
 
     /// Completes a table that was read from a snapshot.
     pub(crate) fn load_packed(&mut self, packed: PackedBudgets) {
-        for id in packed.ids_from(BudgetId::default()) {
-            packed.peek(&id).inspect(|budget| self.index(id, budget));
-        }
+        let subject_of = |id| Some((packed.peek(&id)?.spec().subject.clone(), id));
+        self.index_all(packed.ids_from(BudgetId::default()).filter_map(subject_of));
         self.packed = packed;
     }
 
@@ -132,7 +131,7 @@ impl BudgetTable {
     }
 
     pub(crate) fn push(&mut self, id: BudgetId, budget: Budget) {
-        self.index(id, &budget);
+        self.index(budget.spec().subject.clone(), id);
         self.unpacked.insert(id, Arc::new(budget));
     }
 
@@ -146,9 +145,16 @@ impl BudgetTable {
         Some(budget)
     }
 
-    fn index(&mut self, id: BudgetId, budget: &Budget) {
-        let ids = self.by_subject.get_or_default(budget.spec().subject.clone());
+    fn index(&mut self, subject: Subject, id: BudgetId) {
+        let ids = self.by_subject.get_or_default(subject);
         ids.insert(ids.partition_point(|other| *other < id), id);
+    }
+
+    /// In sorted order, each insertion finds its place in the CPU's cache.
+    fn index_all(&mut self, budgets: impl Iterator<Item = (Subject, BudgetId)>) {
+        let mut sorted: Vec<_> = budgets.collect();
+        sorted.sort_unstable();
+        sorted.into_iter().for_each(|(subject, id)| self.index(subject, id));
     }
 
     /// Returns the part of the index that the frozen layout has.
@@ -204,7 +210,7 @@ impl<'de> Deserialize<'de> for BudgetTable {
             SkippedMap<Subject, Vec<BudgetId>>,
         );
         let ((unpacked, ..), mut table) = (Stored::deserialize(deserializer)?, Self::default());
-        unpacked.iter().for_each(|(id, budget)| table.index(*id, budget));
+        table.index_all(unpacked.iter().map(|(id, budget)| (budget.spec().subject.clone(), *id)));
         Ok(Self { unpacked, ..table })
     }
 }
