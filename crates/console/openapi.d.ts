@@ -735,6 +735,7 @@ export interface components {
             language?: components["schemas"]["Name"] | null;
             model?: components["schemas"]["Name"] | null;
             name: components["schemas"]["Name"];
+            only_new_messages?: boolean | null;
             patterns?: string[];
             provider?: components["schemas"]["Name"] | null;
             region?: string | null;
@@ -770,6 +771,7 @@ export interface components {
             language?: components["schemas"]["Name"] | null;
             model?: components["schemas"]["Name"] | null;
             name: components["schemas"]["Name"];
+            only_new_messages?: boolean | null;
             patterns?: string[];
             provider?: components["schemas"]["Name"] | null;
             region?: string | null;
@@ -1477,6 +1479,7 @@ export interface components {
         OAuthGrantType: "client_credentials" | "token_exchange" | "authorization_code";
         ObjectOptions: {
             base_model?: components["schemas"]["Text"] | null;
+            only_new_messages?: boolean | null;
             proxy?: string | null;
             region?: components["schemas"]["Name"] | null;
             send_caller?: boolean | null;

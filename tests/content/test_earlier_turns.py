@@ -113,7 +113,7 @@ def test_a_conversation_is_stored_once_and_outlives_the_erasure_of_its_first_tur
     messages = [{"role": ["user", "assistant"][n % 2], "content": rng.randbytes(1500).hex()} for n in range(61)]
 
     def disk():
-        return sum(file.stat().st_size for file in node.data_dir.glob("records/bodies/*"))
+        return sum(file.stat().st_size for file in cluster.folder.glob("data/**/records/bodies/*"))
 
     def recorded(response):
         bodies = shown(cluster, "requests", "show", response.headers["x-request-id"], "--bodies")["bodies"]
