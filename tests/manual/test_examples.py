@@ -171,7 +171,7 @@ def test_changes_are_audited_and_requests_are_recorded(reader):
 
 @with_nodes
 @runs("docs/cache.md", 3)
-@runs("docs/guardrails.md", 3)
+@runs("docs/guardrails.md", 4)
 @runs("docs/prompts.md", 3)
 def test_responses_are_cached_screened_and_prompted(reader):
     start_readme_node(reader)
@@ -189,6 +189,8 @@ def test_responses_are_cached_screened_and_prompted(reader):
     assert "PERSON" in reader.run("--kind presidio")
     reader.run("--region eu")
     assert reader.admin().get("/guardrails/names")["region"] == "eu"
+    reader.run("--only-new-messages")
+    assert reader.admin().get("/guardrails/names")["only_new_messages"] is True
 
     reader.open("docs/prompts.md")
     assert "x-quorate-prompt-version: 1" in reader.run("prompt push")

@@ -106,12 +106,15 @@ impl Pool {
     }
 
     fn offer(self: &Arc<Self>, now: MonoTime) -> Offer {
+        // Declared first, so that their sockets are closed after the lock is released.
+        let mut stale = Vec::new();
         let mut state = self.state.lock();
         let State { idle, shared, expects_http2, expected_streams } = &mut *state;
         while let Some((connection, used_at)) = idle.pop() {
             if self.is_fresh_http1(&connection, used_at, now) {
                 return Offer::Idle(connection);
             }
+            stale.push(connection);
         }
         if !*expects_http2 {
             return Offer::Nothing;

@@ -99,10 +99,15 @@ impl Pool {
 
     pub(super) fn sweep(&self) {
         let (now, mut state) = (self.clock.mono(), self.state.lock());
-        state.idle.retain_mut(|(it, used_at)| self.is_fresh_http1(it, *used_at, now) && it.is_reusable());
+        let is_stale = |(it, used_at): &mut (Box<http1_connection_in_request_task::Connection>, MonoTime)| {
+            !self.is_fresh_http1(it, *used_at, now) || !it.is_reusable()
+        };
+        let stale: Vec<_> = state.idle.extract_if(.., is_stale).collect();
         state.shared.retain_mut(|(it, used_at)| {
             *used_at = if it.n_requests() > 0 { now } else { *used_at };
             self.is_fresh(it.created_at, *used_at, now)
         });
+        // Closing a socket is a system call, which no request should wait for.
+        drop((state, stale));
     }
 }
