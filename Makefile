@@ -187,6 +187,13 @@ tests/js/node_modules/ready: tests/js/package-lock.json | .node/ready
 .conda-litellm/ready: tests/setup/conda.txt
 	@$(make_conda)
 
+# Redis and Portkey's gateway, for tests/compare.
+.conda-compare/ready: tests/compare/conda.txt
+	@$(make_conda)
+
+.npm-compare/ready: tests/compare/package-lock.json | .node/ready
+	@$(make_npm)
+
 # The published price files, for tests/vendors.
 .venv-prices/ready: crates/prices/sources.txt | setup
 	@$(call make_venv,--no-deps --no-compile)
@@ -391,7 +398,7 @@ checks: fmt python-lint console-lint layers shapes tidy clippy docs deny cluster
 python-lint: .venv-lint/ready ## Ruff and mypy
 	.venv-lint/bin/ruff check --no-cache
 	@files=$$(.venv-lint/bin/ruff check --no-cache --show-files | sed 's|^$(CURDIR)/||' \
-	  | awk '/\.py$$/ && !/(^|\/)tests\/|^cluster\/checks\// || /^tests\/campaign\// && !/\/test_|plugin/'); \
+	  | awk '/\.py$$/ && !/(^|\/)tests\/|^cluster\/checks\// || /^tests\/(campaign|compare)\// && !/\/test_|plugin/'); \
 	if [ -n "$$files" ]; then .venv-lint/bin/mypy --cache-dir $(CACHE)/mypy $$files; fi
 
 # The package `typescript` is the older release that openapi-typescript needs as a library.
@@ -512,6 +519,17 @@ bench: bench-binaries ## measure against nginx, a bare proxy, LiteLLM and the la
 soak: bench-binaries ## three nodes serve new end users and must level off (MINUTES=120 BINARY=other/quorate); PROFILE=dist plots into docs/
 	$(BENCH_BIN)/quorate-bench --quorate $(or $(BINARY),$(BENCH_BIN)/quorate) --soak $(or $(MINUTES),120) \
 	  --plots $(or $(PLOTS),$(if $(MINUTES)$(BINARY)$(filter-out dist,$(PROFILE)),$(TARGET),docs))
+
+COMPARE_ARGS ?=
+COMPARE_ONLY_PRINTS = $(filter-out dist,$(PROFILE))$(COMPARE_ARGS)
+
+.PHONY: compare
+compare: $(if $(BINARY),,bench-binaries) .venv-litellm/ready .conda-compare/ready .npm-compare/ready ## judge Quorate, LiteLLM and Portkey by the provider's bill; needs root (BINARY=other/quorate COMPARE_ARGS="--only hangs"); PROFILE=dist writes docs/comparison.md
+	@$(INSTALL) iproute2
+	@mkdir -p $(TARGET)
+	PYTHONPATH=tests $(LOOPBACK_ONLY) python3 -m compare --quorate $(or $(BINARY),$(BENCH_BIN)/quorate) $(COMPARE_ARGS) | tee $(TARGET)/comparison.md
+	@$(if $(COMPARE_ONLY_PRINTS),,\
+	  sed -i -e '/^<!-- table -->/,/^<!-- end of table -->/{/^<!--/!d}' -e '/^<!-- table -->/r $(TARGET)/comparison.md' docs/comparison.md)
 
 .PHONY: instructions
 instructions: bench-binaries ## count a node's instructions per request with callgrind; fails at 5 % over tests/bench/instructions.json
