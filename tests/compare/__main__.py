@@ -5,7 +5,6 @@ It fails if Quorate's default settings let the bill exceed a budget, or if a gat
 
 import argparse
 import asyncio
-import os
 import signal
 import sys
 import tempfile
@@ -43,6 +42,10 @@ def systems(binary: Path) -> dict[str, tuple[Start, set[Table]]]:
 
 
 async def measure(start: Start, tables: set[Table], report: Report) -> None:
+    # A cancelled run stops all that it has started, as after Ctrl-C.
+    if task := asyncio.current_task():
+        for number in (signal.SIGTERM, signal.SIGHUP):
+            task.get_loop().add_signal_handler(number, task.cancel)
     provider = Provider()
     with tempfile.TemporaryDirectory(prefix="quorate-compare-") as folder:
         async with provider.listening(), start(Path(folder), provider.url) as gateways:
@@ -63,8 +66,6 @@ def main() -> int:
     options = parser.parse_args()
     if not has_only_loopback():
         parser.error("other makers' programs run only in a network namespace without devices: use `make compare`")
-    # Ends as Ctrl-C does, which stops all that the run has started.
-    signal.signal(signal.SIGTERM, lambda *_: os.kill(os.getpid(), signal.SIGINT))
     binary, report = options.quorate.resolve(), Report()
     tables = set(map(Table, options.only or Table))
     heading = versions.describe(binary)
