@@ -70,6 +70,19 @@ def test_a_service_gets_the_new_messages_and_those_that_it_has_changed(screened,
     assert route.asked("one") == [] and route.service.received == []
 
 
+def test_a_value_that_was_found_by_its_neighbour_stays_masked(screened, model):
+    def by_context(request):
+        texts = request.json()["texts"]
+        masked = [text.replace("912803456", "***") for text in texts]
+        return 200, {"action": "GUARDRAIL_INTERVENED", "texts": masked if "Your passport?" in texts else texts}
+
+    route = screened()
+    route.service.script = by_context
+    for later in [[], [], ["Thanks", "Go on"]]:
+        route.asked("Hello", "Your passport?", "912803456", *later)
+        assert model.sent()["messages"][2]["content"] == "***"
+
+
 def test_another_key_end_user_or_version_of_the_guardrail_starts_afresh(cluster, screened):
     route = screened()
     assert (route.asked("one"), route.asked("one")) == (["one"], [])
@@ -107,7 +120,7 @@ def test_a_built_in_guardrail_refuses_the_setting(cluster):
     assert response.is_client_error and "takes no `only_new_messages`" in response.text
 
 
-def test_a_conversation_is_stored_once_and_outlives_the_erasure_of_its_first_turns(cluster, model):
+def test_a_conversation_is_stored_once_and_another_persons_outlives_its_erasure(cluster, model):
     node, rng = cluster.nodes[0], random.Random(1)
     route, key = route_to(cluster.admin, model.url, record_bodies=True), cluster.admin.key()
     messages = [{"role": ["user", "assistant"][n % 2], "content": rng.randbytes(1500).hex()} for n in range(61)]
@@ -120,11 +133,12 @@ def test_a_conversation_is_stored_once_and_outlives_the_erasure_of_its_first_tur
         return bodies and bodies["request"].encode()
 
     before = disk()
-    turns = [chat(node, key, route, messages=messages[:n], user="eve" if n < 30 else "kim") for n in range(1, 62, 2)]
+    turns = [chat(node, key, route, messages=messages[:n], user=it) for n in range(1, 62, 2) for it in ("eve", "kim")]
     eventually(lambda: recorded(turns[-1]) == turns[-1].request.content, what="the last turn's bodies")
-    assert 0 < disk() - before < len(turns[-1].request.content)
-    assert all(recorded(turn) == turn.request.content for turn in turns[::6])
+    both = disk() - before
+    assert 0 < both < 2 * len(turns[-1].request.content)
+    assert all(recorded(turn) == turn.request.content for turn in turns[::11])
 
     shown(cluster, "erase", "end-user:*/eve", "--yes")
-    eventually(lambda: recorded(turns[0]) is None, what="the erasure")
-    assert all(recorded(turn) == turn.request.content for turn in turns[15::5])
+    eventually(lambda: disk() - before < 0.6 * both, what="the erasure")
+    assert recorded(turns[0]) is None and all(recorded(turn) == turn.request.content for turn in turns[1::12])

@@ -68,11 +68,11 @@ impl Placeholders {
         let Some(mut values) = KnownValues::of(self) else { return screened };
         let salt = screened.salt(values.texts().chain(["known values"]).map(str::as_bytes));
         screened.rewrite(|hash, part| {
-            if memory.is_some_and(|memory| memory.is_clean(hash ^ salt)) {
+            if memory.is_some_and(|memory| memory.contains(hash ^ salt)) {
                 return false;
             }
             let is_edited = values.replace_in(part);
-            memory.filter(|_| is_edited.is_none()).inspect(|memory| memory.add_clean(hash ^ salt));
+            memory.filter(|_| is_edited.is_none()).inspect(|memory| memory.add(hash ^ salt));
             is_edited == Some(true)
         })
     }

@@ -18,8 +18,8 @@ const ENTRY_BYTES: usize = 96;
 
 /// The outcomes of recently screened parts, in at most 8 MiB.
 pub struct Memory {
-    /// The parts in which nothing was found, which are most. A new one may displace any other in its row.
-    clean: Box<[[AtomicU64; 4]]>,
+    /// The keys without findings, which are most. A new one may displace any other in its row.
+    keys: Box<[[AtomicU64; 4]]>,
     findings: Mutex<Generations>,
 }
 
@@ -33,26 +33,26 @@ struct Generations {
 
 impl Default for Memory {
     fn default() -> Self {
-        Self { clean: (0..ROWS).map(|_| Default::default()).collect(), findings: Mutex::default() }
+        Self { keys: (0..ROWS).map(|_| Default::default()).collect(), findings: Mutex::default() }
     }
 }
 
 impl Memory {
     /// Forgets all parts.
     pub fn clear(&self) {
-        self.clean.as_flattened().iter().for_each(|slot| slot.store(0, Relaxed));
+        self.keys.as_flattened().iter().for_each(|slot| slot.store(0, Relaxed));
         let _dropped_after_the_lock = std::mem::take(&mut *self.findings.lock());
     }
 
-    /// Returns whether nothing was found in a part.
+    /// Returns whether a key was added, and has not been displaced.
     #[must_use]
-    pub fn is_clean(&self, key: u128) -> bool {
+    pub fn contains(&self, key: u128) -> bool {
         let (row, tag) = self.place_of(key);
         row.iter().any(|slot| slot.load(Relaxed) == tag)
     }
 
-    /// Notes that nothing was found in a part.
-    pub fn add_clean(&self, key: u128) {
+    /// Notes a fact about a part, such as that nothing was found in it.
+    pub fn add(&self, key: u128) {
         let (row, tag) = self.place_of(key);
         let free = row.iter().find(|slot| [0, tag].contains(&slot.load(Relaxed)));
         free.unwrap_or(&row[(key >> 126) as usize]).store(tag, Relaxed);
@@ -60,7 +60,7 @@ impl Memory {
 
     /// No tag is 0, which marks a free slot.
     fn place_of(&self, key: u128) -> (&[AtomicU64; 4], u64) {
-        (&self.clean[(key >> u64::BITS) as usize % ROWS], key as u64 | 1)
+        (&self.keys[(key >> u64::BITS) as usize % ROWS], key as u64 | 1)
     }
 
     pub(crate) fn findings(&self, key: u128) -> Option<Arc<[Found]>> {

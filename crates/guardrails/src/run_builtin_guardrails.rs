@@ -126,14 +126,14 @@ impl Screen {
             let Some((memory, key)) = memory.map(|(memory, salt)| (memory, hash ^ salt)) else {
                 return part.rewrite(self);
             };
-            if memory.is_clean(key) {
+            if memory.contains(key) {
                 return false;
             }
             self.tape = memory.findings(key).map_or(Tape::Recording(Vec::new()), Tape::Replaying);
             (self.n_texts, self.n_matches) = (0, 0);
             let is_edited = part.rewrite(self);
             match std::mem::take(&mut self.tape) {
-                Tape::Recording(_) if !is_edited && self.n_matches == 0 => memory.add_clean(key),
+                Tape::Recording(_) if !is_edited && self.n_matches == 0 => memory.add(key),
                 Tape::Recording(found) => memory.add_findings(key, found.into()),
                 Tape::Replaying(_) | Tape::Off => {}
             }

@@ -65,11 +65,13 @@ pub(crate) struct Totals {
 /// The totals of each account, with the serial number of their write.
 type Lines = BTreeMap<(BudgetId, WindowId), (Totals, u64)>;
 
+/// It holds `None` once the tally is discarded.
+type Lane = CachePadded<Mutex<Option<Writer>>>;
+
 /// The tally of a running session. It does nothing until it is started.
 #[derive(Debug, Default)]
 pub(crate) struct Tally {
-    /// A lane holds `None` once it is discarded.
-    lanes: OnceLock<Box<[CachePadded<Mutex<Option<Writer>>>]>>,
+    lanes: OnceLock<Box<[Lane]>>,
     serial: AtomicU64,
 }
 

@@ -42,7 +42,7 @@ impl DeltaShape {
             match &*name {
                 "sequence_number" if value.count().is_some() => holes.push((value, Hole::SequenceNumber)),
                 name if PADDING.contains(&name) && value.text().is_some() => {
-                    holes.push((value, Hole::Padding))
+                    holes.push((value, Hole::Padding));
                 }
                 name if COUNTERS.contains(&name) => {
                     let values = value.fields().map(|(_, inner)| inner).chain([value]);

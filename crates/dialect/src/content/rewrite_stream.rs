@@ -144,13 +144,13 @@ impl<S: Default> StreamRewriter<S> {
             let length = if own.end == joined.len() { rest.len() } else { held_before + own.len() };
             let piece;
             (held_before, (piece, rest)) = (0, rest.split_at(rest.floor_char_boundary(length)));
-            self.write_delta(&delta, (piece != &joined[own]).then(|| encode(piece)), out);
+            self.write_delta(&delta, (piece != &joined[own]).then(|| encode(piece)).as_deref(), out);
         }
     }
 
-    fn write_delta(&mut self, delta: &Delta<'_>, new_text: Option<String>, out: &mut Vec<u8>) {
+    fn write_delta(&mut self, delta: &Delta<'_>, new_text: Option<&str>, out: &mut Vec<u8>) {
         let start = out.len();
-        delta.write_with(new_text.as_deref().unwrap_or(delta.text), out);
+        delta.write_with(new_text.unwrap_or(delta.text), out);
         let Some(number) = delta.sequence_number.filter(|_| self.api == ClientApi::Responses) else { return };
         if self.next_number == Some(number) {
             self.next_number = Some(number.saturating_add(1));

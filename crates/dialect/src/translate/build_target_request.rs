@@ -28,6 +28,9 @@ use std::sync::Arc;
 /// Debug builds translate a shorter request in both ways, and compare the results.
 const CHECKED_BYTES_MAX: usize = 100_000;
 
+/// The messages that a request in the internal format lacks, and the size of the whole request.
+type Turns<'a> = (Vec<Turn<'a>>, usize);
+
 /// A request for one target.
 #[derive(Clone, Debug)]
 pub struct PreparedRequest {
@@ -126,12 +129,10 @@ impl ChatRequest {
 }
 
 /// Fits a request in the internal format and encodes it. Fields are reported by the client's names.
-///
-/// `turns` are its messages and the size of the whole request, if `internal` lacks them.
 pub(super) fn translate(
     mut fit: Fit<'_>,
     target: &TargetModel<'_>,
-    (internal, turns, model): (&JsonBody, Option<(Vec<Turn<'_>>, usize)>, Option<&str>),
+    (internal, turns, model): (&JsonBody, Option<Turns<'_>>, Option<&str>),
     key: ReasoningKey,
     search: Search,
 ) -> Result<(TranslatedRequest, Translation), Untranslatable> {

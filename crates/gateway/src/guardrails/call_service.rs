@@ -1,7 +1,7 @@
 //! Sends the texts of a request or a response to external guardrails, and applies their decisions.
 
 use super::document::Document;
-use super::new_messages::{EarlierTurns, NewMessages};
+use super::new_messages::EarlierTurns;
 use super::send_calls::send_all;
 use crate::admission::ServicePermit;
 use crate::error::{ContentError, RequestError};
@@ -99,21 +99,43 @@ impl External {
     ) -> Result<Bytes, RequestError> {
         for guardrail in &self.guardrails {
             let (spec, earlier) = (&guardrail.spec, self.earlier_turns.as_ref());
-            let new = earlier.and_then(|it| it.new_in(via.0, (guardrail, &self.caller), &body));
-            let Ok(content) = document.content(&new.as_ref().map_or(body.clone(), NewMessages::body), spec)
-            else {
-                self.fail(spec, &"the response to screen is not JSON", screen)?;
+            let Some(new) = earlier.and_then(|it| it.new_in(via.0, (guardrail, &self.caller), &body)) else {
+                (body, _) = self.screen_by(via, spec, (document, &body, &body), screen).await?;
                 continue;
             };
-            let Passed { new_texts, is_rest_clean, .. } = self.ask(via, spec, &content, screen).await?;
-            if !new_texts.is_empty() {
-                body = document
-                    .replace(&body, spec, &content.changes(&new_texts))
-                    .map_err(|_| self.unavailable(spec))?;
+            let (mut screened, mut is_rest_clean) =
+                self.screen_by(via, spec, (document, &body, &new.body()), screen).await?;
+            if is_rest_clean && new.needs_context(&screened) {
+                (screened, is_rest_clean) =
+                    self.screen_by(via, spec, (document, &body, &body), screen).await?;
             }
-            new.filter(|_| is_rest_clean).inspect(|new| new.remember_unchanged(&body));
+            if is_rest_clean {
+                new.remember(&screened);
+            }
+            body = screened;
         }
         Ok(body)
+    }
+
+    /// Asks one service about `shown`, and applies its changes to `body`. Also returns [`Passed::is_rest_clean`].
+    async fn screen_by(
+        &self,
+        via: (&NodeContext, &Providers),
+        spec: &GuardrailSpec,
+        (document, body, shown): (Document, &Bytes, &Bytes),
+        screen: &mut Screen,
+    ) -> Result<(Bytes, bool), RequestError> {
+        let Ok(content) = document.content(shown, spec) else {
+            return self
+                .fail(spec, &"the response to screen is not JSON", screen)
+                .map(|()| (body.clone(), false));
+        };
+        let Passed { new_texts, is_rest_clean, .. } = self.ask(via, spec, &content, screen).await?;
+        if new_texts.is_empty() {
+            return Ok((body.clone(), is_rest_clean));
+        }
+        let replaced = document.replace(body, spec, &content.changes(&new_texts));
+        Ok((replaced.map_err(|_| self.unavailable(spec))?, is_rest_clean))
     }
 
     /// Treats content that is too large to hold as a failure of every guardrail.

@@ -20,7 +20,9 @@ pub(crate) struct EarlierTurns {
 pub(super) struct NewMessages<'a> {
     memory: &'a Memory,
     whole: HashedRequest,
+    /// For the parts that the service has passed, and for those that it has changed.
     salt: u128,
+    changed_salt: u128,
 }
 
 impl EarlierTurns {
@@ -38,29 +40,56 @@ impl EarlierTurns {
         drop(catalog);
         let revisions = [guardrail.revision, provider].map(|it| it.get().to_le_bytes());
         // A webhook may judge by whom it is told about.
-        let told = [&caller.user, &caller.team, &caller.organisation, &caller.end_user];
+        let told = [&caller.key_label, &caller.user, &caller.team, &caller.organisation, &caller.end_user];
         let names = told
             .map(|it| it.as_deref().unwrap_or_default())
             .into_iter()
             .chain([&*caller.route, spec.name.as_str()]);
         let salt = self.request.salt(names.map(str::as_bytes).chain([revisions.as_flattened()]));
-        Some(NewMessages { memory: &self.memory, whole: hashed(&self.request, body), salt })
+        let changed_salt = self.request.salt([&salt.to_le_bytes()[..]]);
+        Some(NewMessages { memory: &self.memory, whole: hashed(&self.request, body), salt, changed_salt })
     }
 }
 
 impl NewMessages<'_> {
+    /// Returns the request without the parts that the service has passed before.
     pub(super) fn body(&self) -> Bytes {
-        self.whole.without(|hash| self.memory.is_clean(hash ^ self.salt))
+        self.whole.without(|hash| self.memory.contains(hash ^ self.salt) && !self.was_changed(hash))
     }
 
-    /// Remembers the parts that the service has left as they were. The others are sent again in the next turn.
-    pub(super) fn remember_unchanged(&self, screened: &Bytes) {
-        let after = hashed(&self.whole, screened);
-        for ((_, before), (_, after)) in self.whole.parts().iter().zip(after.parts()) {
+    /// Returns whether the service has treated a part otherwise than when it changed it before. It may have found a
+    /// value by a neighbouring message, which it has not got this time.
+    pub(super) fn needs_context(&self, screened: &Bytes) -> bool {
+        let is_new = |before, after| !self.memory.contains(self.change(before, after));
+        self.outcomes(screened).any(|(before, after)| self.was_changed(before) && is_new(before, after))
+    }
+
+    /// Remembers how the service has treated each part. Those that it has changed are sent again in each turn.
+    pub(super) fn remember(&self, screened: &Bytes) {
+        for (before, after) in self.outcomes(screened) {
             if before == after {
-                self.memory.add_clean(before ^ self.salt);
+                self.memory.add(before ^ self.salt);
+            } else {
+                self.memory.add(self.change(before, after));
+                self.memory.add(before ^ self.changed_salt);
             }
         }
+    }
+
+    fn was_changed(&self, part: u128) -> bool {
+        self.memory.contains(part ^ self.changed_salt)
+    }
+
+    /// The rotation keeps an unchanged part's hashes from cancelling out.
+    const fn change(&self, before: u128, after: u128) -> u128 {
+        before ^ after.rotate_left(1) ^ self.changed_salt
+    }
+
+    /// Returns each part's hash before and after the service.
+    fn outcomes(&self, screened: &Bytes) -> impl Iterator<Item = (u128, u128)> {
+        let after = hashed(&self.whole, screened);
+        let both = self.whole.parts().iter().zip(after.parts());
+        both.map(|((_, before), (_, after))| (*before, *after)).collect::<Vec<_>>().into_iter()
     }
 }
 

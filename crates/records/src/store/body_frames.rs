@@ -21,6 +21,8 @@ const COMPRESSION_LEVEL: i32 = 1;
 const TURN: u8 = 1;
 /// The writer forgets all parts at this many, which take about 6 MiB.
 const PARTS_MAX: usize = 100_000;
+/// A part is stored again after this many turns, which bounds the work of reading one.
+const HOPS_MAX: u16 = 1_000;
 /// A shorter range is stored again.
 const REPEAT_BYTES_MIN: u32 = 64;
 
@@ -57,6 +59,8 @@ struct Occurrence {
     at: u32,
     /// How often that request has had the part again.
     n_further: u32,
+    /// How many requests lead from that one to the part's bytes.
+    n_hops: u16,
 }
 
 /// Writes the frames of one file.
@@ -71,6 +75,14 @@ struct StoredTurn<'a> {
     /// In the order of the request.
     repeats: Vec<Repeat>,
     compressed: &'a [u8],
+}
+
+/// Where a range of a turn's request is stored.
+#[derive(Clone, Copy)]
+enum Origin {
+    /// At this offset of the turn's own bytes.
+    Own(u32),
+    Repeat(Repeat),
 }
 
 /// The intact frames of one file.
@@ -134,7 +146,7 @@ impl Encoder {
                     last.length += length;
                 }
                 Some(_) | None => {
-                    repeats.push(Repeat { at, length, source_at: earlier.at, source: earlier.id })
+                    repeats.push(Repeat { at, length, source_at: earlier.at, source: earlier.id });
                 }
             }
         }
@@ -149,7 +161,10 @@ impl Encoder {
             first.n_further += 1;
             key = key.wrapping_add(u128::from(first.n_further).wrapping_mul(key.swap_bytes() | 1));
         }
-        self.parts.insert(key, Occurrence { id, at, n_further: 0 }).filter(|earlier| earlier.id != id)
+        let earlier = self.parts.get(&key).copied().filter(|it| it.id != id && it.n_hops < HOPS_MAX);
+        self.parts
+            .insert(key, Occurrence { id, at, n_further: 0, n_hops: earlier.map_or(0, |it| it.n_hops + 1) });
+        earlier
     }
 
     fn append_turn(
@@ -265,33 +280,47 @@ impl<'a> Decoder<'a> {
 impl StoredTurn<'_> {
     /// Copies ranges of this turn's request into a later one. Returns those that it has itself repeated.
     fn fill(&self, ranges: &[Repeat], later: &mut [u8]) -> io::Result<Vec<Repeat>> {
-        let (mut further, mut own) = (Vec::new(), None);
+        let (pieces, mut further, mut own) = (self.pieces(), Vec::new(), None);
         for range in ranges {
-            // Returns the offset in the later request, the offset within the piece, and the length.
-            let overlap = |piece: Range<u32>| {
-                let (start, end) =
-                    (piece.start.max(range.source_at), piece.end.min(range.source_at + range.length));
-                (start < end).then(|| (range.at + start - range.source_at, start - piece.start, end - start))
-            };
-            for repeat in &self.repeats {
-                further.extend(overlap(repeat.at..repeat.at + repeat.length).map(|(at, offset, length)| {
-                    Repeat { at, length, source_at: repeat.source_at + offset, source: repeat.source }
-                }));
-            }
-            let mut n_before = 0;
-            for gap in gaps(&self.repeats, self.length) {
-                if let Some((at, offset, length)) = overlap(gap.clone()) {
-                    let own = match &own {
-                        Some(own) => own,
-                        None => own.insert(zstd::decode_all(self.compressed)?),
-                    };
-                    let bytes = own.get(widened(n_before + offset..n_before + offset + length));
-                    later[widened(at..at + length)].copy_from_slice(bytes.ok_or_else(incomplete)?);
+            let (first, end) =
+                (pieces.partition_point(|it| it.0.end <= range.source_at), range.source_at + range.length);
+            for (piece, origin) in pieces[first..].iter().take_while(|it| it.0.start < end) {
+                let start = piece.start.max(range.source_at);
+                let (at, length) = (range.at + start - range.source_at, piece.end.min(end) - start);
+                match *origin {
+                    Origin::Repeat(Repeat { source, source_at, .. }) => {
+                        further.push(Repeat {
+                            at,
+                            length,
+                            source,
+                            source_at: source_at + start - piece.start,
+                        });
+                    }
+                    Origin::Own(offset) => {
+                        let own = match &own {
+                            Some(own) => own,
+                            None => own.insert(zstd::decode_all(self.compressed)?),
+                        };
+                        let from = offset + start - piece.start;
+                        let bytes = own.get(widened(from..from + length)).ok_or_else(incomplete)?;
+                        later[widened(at..at + length)].copy_from_slice(bytes);
+                    }
                 }
-                n_before += gap.end - gap.start;
             }
         }
         Ok(further)
+    }
+
+    /// Returns the ranges of the request in order, each with its origin.
+    fn pieces(&self) -> Vec<(Range<u32>, Origin)> {
+        let (mut pieces, mut repeats, mut n_own) = (Vec::new(), self.repeats.iter(), 0);
+        for gap in gaps(&self.repeats, self.length) {
+            let offset = n_own;
+            n_own += gap.end - gap.start;
+            pieces.extend((!gap.is_empty()).then_some((gap, Origin::Own(offset))));
+            pieces.extend(repeats.next().map(|it| (it.at..it.at + it.length, Origin::Repeat(*it))));
+        }
+        pieces
     }
 }
 

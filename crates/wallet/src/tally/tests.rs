@@ -1,3 +1,5 @@
+//! Tests that several lanes give one tally.
+
 use super::*;
 use proptest::prelude::*;
 
@@ -5,9 +7,9 @@ const N_LANES: usize = 3;
 
 /// One of several lanes in memory.
 #[derive(Clone, Debug, Default)]
-struct Lane(Arc<Mutex<[Option<Vec<u8>>; N_LANES]>>, usize);
+struct Memory(Arc<Mutex<[Option<Vec<u8>>; N_LANES]>>, usize);
 
-impl TallyStore for Lane {
+impl TallyStore for Memory {
     fn load(&self) -> Option<Vec<u8>> {
         self.0.lock()[self.1].clone()
     }
@@ -37,7 +39,7 @@ impl TallyStore for Lane {
     }
 }
 
-fn started(store: &Lane, session: u64) -> Tally {
+fn started(store: &Memory, session: u64) -> Tally {
     let tally = Tally::default();
     tally.start(store.lane(0).unwrap(), SessionId::new(session), BootId::new(1));
     tally
@@ -54,7 +56,7 @@ fn taken(tally: &FinalTally, budget: u64) -> u64 {
 
 #[test]
 fn a_tally_counts_only_with_all_its_lanes() {
-    let (store, other) = (Lane::default(), Lane::default());
+    let (store, other) = (Memory::default(), Memory::default());
     let (tally, _other) = (started(&store, 1), started(&other, 2));
     assert!(FinalTally::load(&store).is_some() && FinalTally::decode(&store.load().unwrap()).is_none());
     for content in [other.0.lock()[2].clone(), Some(Vec::new()), None] {
@@ -76,13 +78,13 @@ fn the_tally_of_release_0_3_0_is_read() {
 
 #[test]
 fn a_reservation_is_in_the_tally_when_its_update_returns_whatever_other_threads_write() {
-    let (store, reserved) = (Lane::default(), AtomicU64::new(0));
+    let (store, reserved) = (Memory::default(), AtomicU64::new(0));
     let tally = started(&store, 1);
     let reserve = || {
         for _ in 0..2_000 {
             let own = reserved.fetch_add(1, Ordering::AcqRel) + 1;
             tally.update(std::iter::once_with(|| account(1, reserved.load(Ordering::Acquire))));
-            let at_a_crash = Lane(Arc::new(Mutex::new(store.0.lock().clone())), 0);
+            let at_a_crash = Memory(Arc::new(Mutex::new(store.0.lock().clone())), 0);
             assert!(taken(&FinalTally::load(&at_a_crash).unwrap(), 1) >= own);
         }
     };
@@ -94,7 +96,7 @@ proptest! {
     fn an_accounts_last_totals_count_in_whichever_lane_they_are(
         writes in prop::collection::vec((0..N_LANES, 0..3_u64, 0..4_u64), 1..60),
     ) {
-        let (store, mut expected) = (Lane::default(), [0; 3]);
+        let (store, mut expected) = (Memory::default(), [0; 3]);
         let tally = started(&store, 1);
         for (lane, budget, amount) in writes {
             expected[budget as usize] = amount;

@@ -1,3 +1,5 @@
+//! Tests that every turn reads as it was sent, also after damage and erasure.
+
 use super::*;
 use proptest::prelude::*;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
@@ -88,4 +90,14 @@ proptest! {
             prop_assert_eq!(kept.as_ref(), Some(bodies).filter(|_| !erased.contains(&id)));
         }
     }
+}
+
+#[test]
+fn a_part_is_stored_again_before_its_chain_of_turns_gets_too_long() {
+    let messages = [message(1, 20)];
+    let file = encoded((0..2 * HOPS_MAX).map(|_| turn(1, &messages, ",")));
+    let decoder = Decoder::new(&file);
+    let is_whole = |(_, frame): &&(u64, &[u8])| StoredTurn::read(frame).unwrap().repeats.is_empty();
+    assert_eq!(decoder.frames.iter().filter(is_whole).map(|it| it.0).collect::<Vec<_>>(), [0, 1_001]);
+    assert_eq!(decoder.find(1_000).unwrap().unwrap(), decoder.find(0).unwrap().unwrap());
 }
