@@ -64,3 +64,9 @@ def test_the_checksums_and_the_sbom_describe_the_packages(dist):
     components = {it["name"]: it for it in json.loads(next(dist.glob("*.cdx.json")).read_text())["components"]}
     assert components["openraft"]["hashes"] and "librocksdb-sys" in components and "proptest" not in components
     assert all(it["licenses"] for it in components.values())
+
+
+def test_the_training_traffic_of_the_packages_is_served(tmp_path):
+    command = [sys.executable, "-B", BUILD.with_name("train.py"), binary("quorate", "QUORATE_BIN"), tmp_path]
+    trained = subprocess.run(command, capture_output=True, text=True, timeout=1_200)
+    assert trained.returncode == 0, trained.stderr
