@@ -54,6 +54,10 @@ fn write_file<R: Row>(rows: &[&[u8]], index: &[u8]) -> io::Result<Vec<u8>> {
         let mut writer = group.next_column()?.ok_or_else(|| unexpected("a column is missing"))?;
         write_column(&mut writer, column, &runs)?;
         writer.close()?;
+        // A column of one value is a single run, so its encoder never gives way by itself.
+        if rows.len() > ROWS_PER_TURN {
+            give_way();
+        }
     }
     group.close()?;
     Ok(file.into_inner()?)
