@@ -39,7 +39,7 @@ impl EarlierTurns {
         let provider = catalog.provider(spec.provider.as_ref()?.as_str())?.revision;
         drop(catalog);
         let revisions = [guardrail.revision, provider].map(|it| it.get().to_le_bytes());
-        // A webhook may judge by whom it is told about.
+        // A webhook receives the caller's identity, so its verdict may depend on it.
         let told = [&caller.key_label, &caller.user, &caller.team, &caller.organisation, &caller.end_user];
         let names = told
             .map(|it| it.as_deref().unwrap_or_default())
