@@ -10,6 +10,7 @@ pub(crate) mod conversation;
 pub(crate) mod cost_bound_options;
 pub(crate) mod decode_content_parts;
 pub(crate) mod decode_tools;
+mod decoded_messages;
 pub(crate) mod from_other_api;
 pub(crate) mod full_decode;
 mod image_url_media_type;
@@ -28,7 +29,6 @@ pub(crate) mod scan_top_level_fields;
 pub(crate) mod splice_model_and_limit;
 mod stored_state;
 mod target_api;
-mod text_messages;
 pub(crate) mod tokenized_bound;
 pub(crate) mod unbounded_cost_reason;
 pub(crate) mod usage_bound;
@@ -109,7 +109,7 @@ pub(crate) trait Source: fmt::Debug + Send + Sync {
 #[derive(Debug)]
 struct DeferredBody {
     source: Box<dyn Source>,
-    /// The length of the whole body, if it is known without writing it (see [`text_messages`]).
+    /// The length of the whole body less its media, if that is known without writing it ([`decoded_messages`]).
     text_len: Option<usize>,
     written: OnceLock<InternalBody>,
 }

@@ -46,6 +46,12 @@ impl<'a> Part<'a> {
         Self::Text(text.into())
     }
 
+    /// Returns `None` if the URL is not [valid](Source::is_valid).
+    pub(super) fn image(url: Cow<'a, str>, detail: Option<&'a RawValue>) -> Option<Self> {
+        let detail = detail.filter(|detail| detail.get() != r#""auto""#);
+        Some(Self::Image { source: Source::of(url)?, detail })
+    }
+
     pub(crate) const fn is_cache_mark(&self) -> bool {
         matches!(self, Self::CacheMark(_))
     }
@@ -62,11 +68,10 @@ impl<'a> Part<'a> {
 
 impl<'a> Source<'a> {
     /// Parses a URL. A data URL (RFC 2397) becomes inline data, and must be base64.
-    fn of(url: Cow<'a, str>) -> Option<Self> {
+    pub(super) fn of(url: Cow<'a, str>) -> Option<Self> {
         let Some(rest) = url.strip_prefix("data:") else { return Some(Self::Url(url)) };
-        let (head, _) = rest.split_once(',')?;
-        let media_type = head.strip_suffix(";base64")?.split(';').next()?.to_ascii_lowercase();
-        let start = url.len() - rest.len() + head.len() + 1;
+        let (media_type, data) = split_base64(rest)?;
+        let (media_type, start) = (media_type.to_ascii_lowercase(), url.len() - data.len());
         let bytes = match url {
             Cow::Borrowed(url) => Cow::Borrowed(&url[start..]),
             Cow::Owned(url) => Cow::Owned(url[start..].to_owned()),
@@ -74,6 +79,11 @@ impl<'a> Source<'a> {
         // A common misspelling, which Anthropic rejects.
         let media_type = if media_type == "image/jpg" { "image/jpeg".into() } else { media_type.into() };
         Some(Self::Inline { media_type, bytes: normalise_base64::standard(bytes) })
+    }
+
+    /// Checks whether [`Self::of`] accepts a URL.
+    pub(super) fn is_valid(url: &str) -> bool {
+        url.strip_prefix("data:").is_none_or(|rest| split_base64(rest).is_some())
     }
 
     /// Returns the URL. Inline data becomes a data URL.
@@ -91,6 +101,12 @@ impl<'a> Source<'a> {
         let text = String::from_utf8(is_text.then(|| normalise_base64::decode(bytes))??).ok()?;
         Some(text.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(text))
     }
+}
+
+/// Splits what follows `data:` into the media type and the data, if that is base64.
+fn split_base64(url: &str) -> Option<(&str, &str)> {
+    let (head, data) = url.split_once(',')?;
+    Some((head.strip_suffix(";base64")?.split(';').next()?, data))
 }
 
 #[derive(Deserialize)]
@@ -188,10 +204,7 @@ fn image_of(value: &RawValue) -> Option<Part<'_>> {
         Some(url) => WireImage { url, detail: None },
         None => serde_json::from_str(value.get()).ok()?,
     };
-    Some(Part::Image {
-        source: Source::of(url)?,
-        detail: detail.filter(|detail| detail.get() != r#""auto""#),
-    })
+    Part::image(url, detail)
 }
 
 fn audio_of(audio: WireAudio<'_>) -> Part<'_> {

@@ -9,7 +9,9 @@ use super::full_decode::Turn;
 use super::message_and_media_counts::MediaCounts;
 use super::parse_body::{n_choices, n_messages};
 use super::splice_model_and_limit::Rewrite;
-use super::{ChatRequest, DeferredBody, InternalBody, Scanned, Source, scan_top_level_fields, text_messages};
+use super::{
+    ChatRequest, DeferredBody, InternalBody, Scanned, Source, decoded_messages, scan_top_level_fields,
+};
 use crate::api_and_operation_enums::client_api::ClientApi;
 use crate::api_and_operation_enums::operation::Operation;
 use crate::wire::JsonBody;
@@ -40,7 +42,7 @@ impl ChatRequest {
         let Some(media) = MediaCounts::of_builder(&builder) else {
             return Ok(Self { scanned, ..Self::of_internal(&builder.body(native.bytes().len()))? });
         };
-        let added_len = text_messages::written_len(&builder);
+        let added_len = decoded_messages::written_len(&builder);
         let (messages, tools) = (mem::take(&mut builder.messages), mem::take(&mut builder.tools));
         let [n_messages, n_tools] = [messages.len(), tools.len()].map(|n| n.try_into().unwrap_or(u32::MAX));
         let rest = builder.body(0);
@@ -53,16 +55,20 @@ impl ChatRequest {
     pub(super) fn written(&self) -> Option<&InternalBody> {
         let DeferredBody { source, text_len, written } = self.deferred.as_deref()?;
         Some(written.get_or_init(|| {
-            let body = source.decode().body(self.client_len());
-            debug_assert!(text_len.is_none_or(|len| len == body.bytes().len()), "{text_len:?} {body:?}");
-            InternalBody::of(body, self.media)
+            let written = InternalBody::of(source.decode().body(self.client_len()), self.media);
+            let whole_len = text_len.map(|len| len as u64 + written.media_bytes);
+            debug_assert!(
+                whole_len.is_none_or(|len| len == written.body.bytes().len() as u64),
+                "{written:?}"
+            );
+            written
         }))
     }
 
     /// Returns the request with these changes, if its messages need not be written.
     pub(crate) fn split(&self, changes: &Rewrite<'_>) -> Option<SplitRequest<'_>> {
         let mut builder = self.deferred.as_ref().filter(|it| it.text_len.is_some())?.source.decode();
-        let turns = mem::take(&mut builder.messages).into_iter().map(text_messages::turn).collect();
+        let turns = mem::take(&mut builder.messages).into_iter().map(decoded_messages::turn).collect();
         Some(SplitRequest { rest: self.edit(&builder.body(0), self.edits(changes)), turns })
     }
 

@@ -226,3 +226,22 @@ fn decoding_a_conversation_hides_none_of_its_billable_features() {
         }
     }
 }
+
+#[test]
+fn images_and_files_are_bounded_and_split_without_the_internal_form() {
+    let source =
+        |media_type| format!(r#""source":{{"type":"base64","media_type":"{media_type}","data":"aGk="}}"#);
+    let (image, file) = (source("image/png"), source("application/pdf"));
+    let body = format!(
+        r#"{{"model":"m","max_tokens":9,"messages":[{{"role":"user","content":[{{"type":"text","text":"Compare"}},
+        {{"type":"image",{image},"cache_control":{{"type":"ephemeral"}}}},{{"type":"document","title":"a",{file}}}]}}]}}"#
+    );
+    let (request, _) =
+        ClientApi::Anthropic.decode_request(&body.into(), &crate::UrlParams::default()).unwrap();
+    let text = request.text_bound().get();
+    let mut split = request.split(&Rewrite::default()).unwrap();
+    assert_eq!(split.turns[0].parts().iter().filter(|part| part.is_media()).count(), 2);
+    assert!(request.deferred.as_ref().unwrap().written.get().is_none());
+    let written = request.written().unwrap();
+    assert_eq!(text + written.media_bytes, written.body.bytes().len() as u64);
+}

@@ -1,10 +1,10 @@
-//! Takes the decoded messages of another API straight to a translation, if they have no media.
+//! Takes the decoded messages of another API straight to a translation, if they have only text, images and files.
 //!
-//! That is the usual conversation of an agent. Its bound needs only the length that it would have in the internal
-//! format, so that form is never written. Debug builds check both results against the written form.
+//! Their bound needs only the length that their text would have in the internal format, so that form is never
+//! written. Debug builds check both results against the written form.
 
-use super::builder::{Call, Content, FunctionCall, Message, Part, RequestBuilder};
-use super::decode_content_parts::Part as TurnPart;
+use super::builder::{Call, Content, File, FunctionCall, ImageUrl, Message, Part, RequestBuilder};
+use super::decode_content_parts::{Part as TurnPart, Source};
 use super::decode_tools::ToolName;
 use super::full_decode::{self, Assistant, ToolResult, Turn, arguments_object};
 use super::prompt_token_bound::normalisation_growth;
@@ -15,9 +15,10 @@ use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::io;
 
-/// Returns how many bytes the messages and the tools add to a request without them.
+/// Returns how many bytes the messages and the tools add to a request without them. The values of an image's or
+/// a file's fields do not count, because media have their own bound.
 ///
-/// It is `None` if they have media, or if a text that was decoded can grow under normalisation.
+/// It is `None` if they have another kind of part, or if a text that was decoded can grow under normalisation.
 pub(super) fn written_len(builder: &RequestBuilder<'_>) -> Option<usize> {
     let tools =
         if builder.tools.is_empty() { 0 } else { field_len("tools") + serialised_len(&builder.tools)? };
@@ -55,8 +56,18 @@ fn message_len(message: &Message<'_>) -> Option<usize> {
 }
 
 fn part_len(part: &Part<'_>) -> Option<usize> {
-    let Part::Text { text, document_title: None, cache_control } = part else { return None };
-    Some(r#"{"type":"text","text":}"#.len() + text_len(text)? + mark_len(*cache_control))
+    let media_len = |field, url: &str, mark: Option<_>| {
+        let mark_name = mark.map_or(0, |_| field_len("cache_control"));
+        Source::is_valid(url).then_some(r#"{"type":}"#.len() + field_len(field) + mark_name)
+    };
+    match part {
+        Part::Text { text, document_title: None, cache_control } => {
+            Some(r#"{"type":"text","text":}"#.len() + text_len(text)? + mark_len(*cache_control))
+        }
+        Part::ImageUrl { image_url, cache_control } => media_len("image_url", &image_url.url, *cache_control),
+        Part::File { file, cache_control } => media_len("file", &file.file_data, *cache_control),
+        Part::Text { .. } | Part::InputAudio { .. } | Part::Native(_) => None,
+    }
 }
 
 fn call_len(call: &Call<'_>) -> Option<usize> {
@@ -107,7 +118,7 @@ pub(crate) fn turn(message: Message<'_>) -> Turn<'_> {
         Content::Empty if message.tool_calls.is_empty() => vec![TurnPart::text("")],
         Content::Empty => Vec::new(),
         Content::Text(text) => vec![TurnPart::Text(text)],
-        Content::Parts(parts) => parts.into_iter().flat_map(marked_text).flatten().collect(),
+        Content::Parts(parts) => parts.into_iter().flat_map(marked_part).flatten().collect(),
     };
     parts.extend(set(message.cache_control).map(TurnPart::CacheMark));
     match (message.role, message.tool_call_id) {
@@ -123,9 +134,18 @@ pub(crate) fn turn(message: Message<'_>) -> Turn<'_> {
     }
 }
 
-fn marked_text(part: Part<'_>) -> [Option<TurnPart<'_>>; 2] {
-    let Part::Text { text, cache_control, .. } = part else { return [None, None] };
-    [Some(TurnPart::Text(text)), set(cache_control).map(TurnPart::CacheMark)]
+fn marked_part(part: Part<'_>) -> [Option<TurnPart<'_>>; 2] {
+    let (part, mark) = match part {
+        Part::Text { text, cache_control, .. } => (Some(TurnPart::Text(text)), cache_control),
+        Part::ImageUrl { image_url: ImageUrl { url, detail }, cache_control } => {
+            (TurnPart::image(url, set(detail)), cache_control)
+        }
+        Part::File { file: File { filename, file_data }, cache_control } => {
+            (Source::of(file_data).map(|source| TurnPart::File { source, name: filename }), cache_control)
+        }
+        Part::InputAudio { .. } | Part::Native(_) => (None, None),
+    };
+    [part, set(mark).map(TurnPart::CacheMark)]
 }
 
 fn call(Call { id, function, cache_control, .. }: Call<'_>) -> full_decode::Call<'_> {
