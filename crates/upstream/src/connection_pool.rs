@@ -106,8 +106,8 @@ impl Pool {
     }
 
     fn offer(self: &Arc<Self>, now: MonoTime) -> Offer {
-        // Declared first, so that their sockets are closed after the lock is released.
-        let mut stale = Vec::new();
+        // Declared first, so that they are dropped after the lock is released. Both can wait for a system call.
+        let (mut stale, mut retired) = (Vec::new(), Vec::new());
         let mut state = self.state.lock();
         let State { idle, shared, expects_http2, expected_streams } = &mut *state;
         while let Some((connection, used_at)) = idle.pop() {
@@ -120,9 +120,9 @@ impl Pool {
             return Offer::Nothing;
         }
         // Responses that are under way keep their connection after the pool has dropped it.
-        shared.retain(|(it, _)| {
-            !it.has_ended() && now.since(it.created_at) < AGE_MAX && it.streams_max() != Some(0)
-        });
+        retired.extend(shared.extract_if(.., |(it, _)| {
+            it.has_ended() || now.since(it.created_at) >= AGE_MAX || it.streams_max() == Some(0)
+        }));
         // A connection that is still being opened may never be.
         for is_established in [true, false] {
             for (connection, used_at) in shared.iter_mut() {

@@ -40,6 +40,8 @@ pub(super) struct Connection {
     phase: watch::Sender<Phase>,
     sender: OnceLock<SendRequest<Bytes>>,
     n_slots: AtomicUsize,
+    /// A copy of the server's stream limit. The pool reads it under its lock, and `h2` holds its own while it writes.
+    server_limit: AtomicUsize,
 }
 
 #[derive(Clone)]
@@ -65,8 +67,13 @@ pub(super) struct Slot {
 
 impl Connection {
     pub(super) fn new(now: MonoTime) -> Arc<Self> {
-        let phase = watch::Sender::new(Phase::Connecting);
-        Arc::new(Self { created_at: now, phase, sender: OnceLock::new(), n_slots: AtomicUsize::new(0) })
+        Arc::new(Self {
+            created_at: now,
+            phase: watch::Sender::new(Phase::Connecting),
+            sender: OnceLock::new(),
+            n_slots: AtomicUsize::new(0),
+            server_limit: AtomicUsize::new(0),
+        })
     }
 
     /// Moves on to a phase, unless the connection is gone or has ended.
@@ -89,12 +96,13 @@ impl Connection {
             .await?;
         let Some(_) = this.upgrade().map(|it| it.sender.set(sender)) else { return Ok(()) };
         Self::enter(this, Phase::Open);
-        let mut has_settings = false;
+        let mut limit = STREAMS_BEFORE_SETTINGS;
         poll_fn(|context| {
             // Each stream reports the connection's error itself.
             let ended = driver.poll_unpin(context).map(drop);
-            if !has_settings && driver.max_concurrent_send_streams() != STREAMS_BEFORE_SETTINGS {
-                has_settings = true;
+            let before = std::mem::replace(&mut limit, driver.max_concurrent_send_streams());
+            if limit != before {
+                this.upgrade().inspect(|it| it.server_limit.store(limit, Ordering::Release));
                 Self::enter(this, Phase::Ready);
             }
             ended
@@ -114,8 +122,8 @@ impl Connection {
 
     /// Returns the most requests that it takes at once, if that is known.
     pub(super) fn streams_max(&self) -> Option<usize> {
-        let sender = self.sender.get().filter(|_| matches!(*self.phase.borrow(), Phase::Ready))?;
-        Some(sender.current_max_send_streams().min(STREAMS_MAX))
+        let is_ready = matches!(*self.phase.borrow(), Phase::Ready);
+        is_ready.then(|| self.server_limit.load(Ordering::Acquire).min(STREAMS_MAX))
     }
 
     pub(super) fn take_slot(self: &Arc<Self>) -> Slot {

@@ -103,11 +103,12 @@ impl Pool {
             !self.is_fresh_http1(it, *used_at, now) || !it.is_reusable()
         };
         let stale: Vec<_> = state.idle.extract_if(.., is_stale).collect();
-        state.shared.retain_mut(|(it, used_at)| {
+        let is_retired = |(it, used_at): &mut (Arc<http2::Connection>, MonoTime)| {
             *used_at = if it.n_requests() > 0 { now } else { *used_at };
-            self.is_fresh(it.created_at, *used_at, now)
-        });
+            !self.is_fresh(it.created_at, *used_at, now)
+        };
+        let retired: Vec<_> = state.shared.extract_if(.., is_retired).collect();
         // Closing a socket is a system call, which no request should wait for.
-        drop((state, stale));
+        drop((state, stale, retired));
     }
 }
