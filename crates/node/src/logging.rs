@@ -1,13 +1,17 @@
 //! Logs one JSON object per line to standard error, with the node's id. The filter can be changed at run
 //! time.
 
+mod output;
 mod throttle_openraft;
 
 use anyhow::{Context, Result};
+use output::Output;
 use quorate_domain::NodeId;
 use quorate_gateway::admin::LogLevel;
 use std::io::{self, Write};
-use std::sync::OnceLock;
+use std::sync::{LazyLock, OnceLock};
+use tracing::Metadata;
+use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{EnvFilter, Registry, fmt, reload};
@@ -17,6 +21,7 @@ use tracing_subscriber::{EnvFilter, Registry, fmt, reload};
 const QUIET: &str = "openraft=warn";
 
 static NODE: OnceLock<NodeId> = OnceLock::new();
+static STDERR: LazyLock<Output<io::Stderr>> = LazyLock::new(|| Output::new(io::stderr()));
 
 /// A handle for reading and replacing the log filter.
 pub(crate) struct Filter(reload::Handle<EnvFilter, Registry>);
@@ -29,10 +34,15 @@ pub(crate) fn start(level: &str) -> Result<Filter> {
     tracing_subscriber::registry()
         .with(filter)
         .with(throttle_openraft::Throttle::new())
-        .with(lines.with_writer(|| NodeIdWriter(io::stderr())))
+        .with(lines.with_writer(Lines(&*STDERR)))
         .try_init()
         .context("cannot start logging")?;
     Ok(Filter(handle))
+}
+
+/// Waits until all lines so far are written, as the process must before it exits.
+pub(crate) fn flush() {
+    drop(STDERR.write(&[], true));
 }
 
 /// Checks that `level` is a valid log filter.
@@ -60,24 +70,41 @@ impl LogLevel for Filter {
     }
 }
 
-/// A writer that inserts the node's id as the first field. The formatter passes it one whole line at a time.
-struct NodeIdWriter<W>(W);
+/// Gives the formatter a writer for each event.
+struct Lines<'a, W>(&'a Output<W>);
 
-impl<W: Write> Write for NodeIdWriter<W> {
+/// A writer that inserts the node's id as the first field. The formatter passes it one whole line at a time.
+struct LineWriter<'a, W> {
+    output: &'a Output<W>,
+    /// An error may be the last thing that the process logs, so its thread waits until it is written.
+    is_error: bool,
+}
+
+impl<'a, W: Write + 'a> MakeWriter<'a> for Lines<'_, W> {
+    type Writer = LineWriter<'a, W>;
+
+    fn make_writer(&'a self) -> Self::Writer {
+        LineWriter { output: self.0, is_error: false }
+    }
+
+    fn make_writer_for(&'a self, event: &Metadata<'_>) -> Self::Writer {
+        LineWriter { output: self.0, is_error: *event.level() == tracing::Level::ERROR }
+    }
+}
+
+impl<W: Write> Write for LineWriter<'_, W> {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         match (NODE.get(), line.strip_prefix(b"{")) {
             (Some(node), Some(fields)) => {
-                let mut named = format!("{{\"node\":{node},").into_bytes();
-                named.extend_from_slice(fields);
-                self.0.write_all(&named)?;
+                self.output.write(&[format!("{{\"node\":{node},").as_bytes(), fields], self.is_error)?;
             }
-            (Some(_) | None, _) => self.0.write_all(line)?,
+            (Some(_) | None, _) => self.output.write(&[line], self.is_error)?,
         }
         Ok(line.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.0.flush()
+        Ok(())
     }
 }
 
@@ -89,7 +116,7 @@ mod tests {
     fn each_line_has_the_id_of_its_node() {
         set_node_id(NodeId::new(3));
         let mut written = Vec::new();
-        NodeIdWriter(&mut written).write_all(b"{\"level\":\"INFO\"}\n").unwrap();
+        Lines(&Output::new(&mut written)).make_writer().write_all(b"{\"level\":\"INFO\"}\n").unwrap();
         assert_eq!(written, b"{\"node\":3,\"level\":\"INFO\"}\n");
     }
 

@@ -24,7 +24,7 @@ use crate::{
     response_cache_wiring,
 };
 use anyhow::{Context, Result};
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, FutureExt as _};
 use prometheus_client::registry::Registry;
 use quorate_consensus::{Journal, JournalMetrics};
 use quorate_domain::Clock;
@@ -49,7 +49,7 @@ pub async fn serve(settings: Settings) -> Result<()> {
 /// Runs a node like [`serve`], with the options of its configuration file.
 #[inline(never)]
 pub fn serve_with_options(settings: Settings, options: InitialOptions) -> BoxFuture<'static, Result<()>> {
-    Box::pin(start_and_run(settings, options))
+    Box::pin(start_and_run(settings, options).inspect(|_| logging::flush()))
 }
 
 async fn start_and_run(settings: Settings, initial_options: InitialOptions) -> Result<()> {
