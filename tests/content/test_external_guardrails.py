@@ -9,8 +9,23 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import real_servers
-from content_clients import APIS, CARD, HTTP, Model, ask, chat, content, create, error_of, post, record_of, route_to
+from content_clients import (
+    APIS,
+    CARD,
+    HTTP,
+    Model,
+    ask,
+    chat,
+    content,
+    create,
+    error_of,
+    post,
+    record_of,
+    route_to,
+    unique,
+)
 
+from support import canned
 from support.command import done
 from support.litellm import PROGRAMS
 from support.scripted import ScriptedProvider
@@ -349,6 +364,48 @@ def test_a_window_arrives_before_the_end_and_a_later_block_ends_the_stream(clust
                 has_begun.set()
     assert has_begun.is_set() and "blocked" in received and "^" not in received, received
     assert [it["result"] for it in record_of(cluster.admin, response.headers)["guardrails"]] == ["blocked"]
+
+
+@pytest.mark.parametrize("guardrail", [{"kind": "words", "words": ["okapi"]}, {"kind": "webhook"}, WINDOWED])
+def test_the_error_of_a_blocked_responses_stream_has_the_next_sequence_number(cluster, model, service, guardrail):
+    model.reply = lambda _: f"{STORY} okapi, and so on."
+    service.script = lambda request: (200, {"action": "BLOCKED" if b"okapi" in request.body else "NONE"})
+    if "words" in guardrail:
+        name = create(cluster.admin, "/guardrails", action="block", **guardrail)
+        route, key = route_to(cluster.admin, model.url, guardrails=[name]), cluster.admin.key()
+    else:
+        route, key = guarded(cluster, model, service.url, action="block", **guardrail)
+    lines = post(cluster.nodes[0], key, *tool_loop("responses", route, stream=True)).text.splitlines()
+    events = [json.loads(line[6:]) for line in lines if line.startswith("data: {")]
+    assert "blocked" in json.dumps(events[-1])
+    assert [event["sequence_number"] for event in events] == list(range(len(events)))
+
+
+def test_a_keep_alive_before_a_block_does_not_restart_the_sequence_numbers(cluster):
+    provider, arrived, name = canned.Canned(), threading.Semaphore(0), unique("route")
+    delta = {"type": "response.output_text.delta", "item_id": "m", "output_index": 0, "content_index": 0}
+
+    def parts():
+        yield canned.head(200, "text/event-stream") + canned.event({**delta, "sequence_number": 0, "delta": "Hello there, "})
+        arrived.acquire(timeout=60)
+        yield b": keep-alive\n\n"
+        arrived.acquire(timeout=60)
+        yield canned.event({**delta, "sequence_number": 1, "delta": "an okapi is here "})
+
+    provider.server.answers[name], numbers = parts(), []
+    cluster.admin.provider(name, provider.url, vendor="openai", credential="none")
+    cluster.admin.model(name, name)
+    guardrail = create(cluster.admin, "/guardrails", kind="words", words=["okapi"], action="block")
+    cluster.admin.route(name, name, guardrails=[guardrail])
+    headers = {"authorization": f"Bearer {cluster.admin.key()['secret']}"}
+    body = {"model": name, "input": "Hi", "stream": True}
+    with HTTP.stream("POST", cluster.nodes[0].client_url + "/v1/responses", json=body, headers=headers) as response:
+        for line in response.iter_lines():
+            if line.startswith(("data: {", ":")):
+                numbers.append(None if line[0] == ":" else json.loads(line[6:])["sequence_number"])
+                arrived.release()
+    provider.stop()
+    assert numbers == [0, None, 1]
 
 
 def test_a_failed_window_ends_the_stream_or_passes_alone_and_is_not_cached(cluster, model, service):

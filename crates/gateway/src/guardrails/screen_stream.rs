@@ -61,11 +61,6 @@ impl ExternalStream {
         }
     }
 
-    /// Returns the windows whose events the client has got, if there are any.
-    pub(crate) fn into_last_windows(mut self) -> Option<StreamWindows> {
-        self.windows.pop()
-    }
-
     async fn screen_windows(
         &mut self,
         via: (&NodeContext, &Providers),

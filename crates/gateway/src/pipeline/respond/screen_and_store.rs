@@ -121,13 +121,12 @@ impl Output {
     }
 
     async fn relay(mut self, headers: HeaderMap, body: Body, mut sender: StreamSender) {
-        let mut rewriter = StreamRewriter::new(self.api);
-        let mut external = self.external.take().map(|external| ExternalStream::new(external, self.api));
+        let mut last_sent = Bytes::new();
         let (cut_off, guard) = (self.services.node.drain.cut_off(), Arc::clone(&self.guard));
         let forwarded = tokio::select! {
             biased;
             reason = when_woken(guard.revoked()), if guard.cuts_streams() => Err(Stop::Revoked(reason)),
-            forwarded = self.forward(ReadAhead::new(body), &mut rewriter, &mut external, &mut sender) => forwarded,
+            forwarded = self.forward(ReadAhead::new(body), &mut sender, &mut last_sent) => forwarded,
             () = when_woken(cut_off.cancelled().then(|()| sleep(CUT_OFF_TIMEOUT))) => Err(Stop::Aborted),
         };
         let is_revoked = matches!(forwarded, Err(Stop::Revoked(_)));
@@ -141,11 +140,10 @@ impl Output {
             }
             Err(Stop::Guardrail(error) | Stop::Revoked(error)) => {
                 self.fill = None;
-                let status = error.classify().0.as_u16();
-                let event = match external.and_then(ExternalStream::into_last_windows) {
-                    Some(windows) => windows.fail(status, &error.body()),
-                    None => rewriter.fail(status, &error.body()),
-                };
+                // The error's sequence number follows the last that the client got, not those that were held back.
+                let mut rewriter = StreamRewriter::new(self.api);
+                rewriter.feed(&mut Screen::default(), &last_sent);
+                let event = rewriter.fail(error.classify().0.as_u16(), &error.body());
                 // The events before a block have passed the guardrails, and SDKs expect the first of them.
                 if is_revoked
                     || tokio::time::timeout(CUT_OFF_TIMEOUT, sender.send(event.clone())).await.is_err()
@@ -170,13 +168,16 @@ impl Output {
     }
 
     /// Forwards a stream to its end. Returns all of it, unless it is too long to store or nothing needs it.
+    ///
+    /// If the API numbers its events, `last_sent` has the latest that the client got.
     async fn forward(
         &mut self,
         mut body: ReadAhead,
-        rewriter: &mut StreamRewriter<Progress>,
-        external: &mut Option<ExternalStream>,
         sender: &mut StreamSender,
+        last_sent: &mut Bytes,
     ) -> Result<Option<Bytes>, Stop> {
+        let mut rewriter = StreamRewriter::new(self.api);
+        let mut external = self.external.take().map(|external| ExternalStream::new(external, self.api));
         let services = Arc::clone(&self.services);
         let via = (&*services.node, &services.targets.providers);
         let mut whole = self.fill.is_some().then(BytesMut::new);
@@ -187,19 +188,22 @@ impl Output {
                 () = &mut client_left => return Err(Stop::ClientGone),
                 chunk = body.next() => chunk.map_err(|_| Stop::Aborted)?,
             };
-            let mut screened = self.screen_chunk(rewriter, chunk.as_ref()).map_err(Stop::Guardrail)?;
-            if let Some(external) = external {
+            let mut screened = self.screen_chunk(&mut rewriter, chunk.as_ref()).map_err(Stop::Guardrail)?;
+            if let Some(external) = &mut external {
                 let passing = external.screen(via, (screened, chunk.is_none()), &mut self.screen);
                 screened = body.during(passing).await.map_err(Stop::Guardrail)?;
             }
             whole = whole.filter(|whole| whole.len() + screened.len() <= Entry::BODY_BYTES_MAX);
             whole.iter_mut().for_each(|whole| whole.extend_from_slice(&screened));
+            if self.api == ClientApi::Responses && has_numbered_event(&screened) {
+                last_sent.clone_from(&screened);
+            }
             sender.send(screened).await;
             if chunk.is_none() {
                 break;
             }
         }
-        if let Some(external) = external.take() {
+        if let Some(external) = external {
             external.observe(via, &mut self.screen).await;
         }
         Ok(whole.map(BytesMut::freeze))
@@ -219,4 +223,10 @@ impl Output {
         self.check_block()?;
         Ok(if self.screen.can_intervene() { screened } else { chunk.cloned().unwrap_or_default() })
     }
+}
+
+/// Returns `false` for keep-alive comments.
+fn has_numbered_event(events: &[u8]) -> bool {
+    const FIELD: &[u8] = b"sequence_number";
+    events.windows(FIELD.len()).rev().any(|window| window == FIELD)
 }
