@@ -83,6 +83,22 @@ def test_a_value_that_was_found_by_its_neighbour_stays_masked(screened, model):
         assert model.sent()["messages"][2]["content"] == "***"
 
 
+def test_a_mask_stays_if_the_service_fails_open_on_the_whole_conversation(model, screened):
+    def by_context(request):
+        texts = request.json()["texts"]
+        if "Your passport?" in texts and "a falcon" in texts:
+            return 500, {}
+        secret = "912803456" if "Your passport?" in texts else "falcon"
+        return 200, {"action": "GUARDRAIL_INTERVENED", "texts": [text.replace(secret, "***") for text in texts]}
+
+    route = screened(fail_open=True)
+    route.service.script = by_context
+    route.asked("Hello", "Your passport?", "912803456")
+    response = route.send("Hello", "Your passport?", "912803456", "Thanks", "a falcon")
+    assert "=failed" in response.headers["x-quorate-guardrails"]
+    assert model.sent()["messages"][-1]["content"] == "a ***"
+
+
 def test_another_key_end_user_or_version_of_the_guardrail_starts_afresh(cluster, screened):
     route = screened()
     assert (route.asked("one"), route.asked("one")) == (["one"], [])

@@ -1,7 +1,7 @@
 //! Sends the texts of a request or a response to external guardrails, and applies their decisions.
 
 use super::document::Document;
-use super::new_messages::EarlierTurns;
+use super::new_messages::{EarlierTurns, NewMessages};
 use super::send_calls::send_all;
 use crate::admission::ServicePermit;
 use crate::error::{ContentError, RequestError};
@@ -14,6 +14,7 @@ use quorate_dialect::ClientApi;
 use quorate_guardrails::service::{Caller, Content, Decision, Direction, Inquiry, StreamWindows};
 use quorate_guardrails::{Effect, Finding, Screen};
 use quorate_rules::internal as rules;
+use std::collections::HashMap;
 use std::sync::Arc;
 
 const REASON_CHARACTERS_MAX: usize = 500;
@@ -99,43 +100,55 @@ impl External {
     ) -> Result<Bytes, RequestError> {
         for guardrail in &self.guardrails {
             let (spec, earlier) = (&guardrail.spec, self.earlier_turns.as_ref());
-            let Some(new) = earlier.and_then(|it| it.new_in(via.0, (guardrail, &self.caller), &body)) else {
-                (body, _) = self.screen_by(via, spec, (document, &body, &body), screen).await?;
-                continue;
-            };
-            let (mut screened, mut is_rest_clean) =
-                self.screen_by(via, spec, (document, &body, &new.body()), screen).await?;
-            if is_rest_clean && new.needs_context(&screened) {
-                (screened, is_rest_clean) =
-                    self.screen_by(via, spec, (document, &body, &body), screen).await?;
+            let new = earlier.and_then(|it| it.new_in(via.0, (guardrail, &self.caller), &body));
+            let shown = new.as_ref().map_or_else(|| body.clone(), NewMessages::body);
+            let (mut changes, mut is_rest_clean) =
+                self.changes_by(via, spec, (document, &shown), screen).await?;
+            let mut screened = self.apply(spec, (document, &body), &changes)?;
+            if is_rest_clean && new.as_ref().is_some_and(|new| new.needs_context(&screened)) {
+                let in_context;
+                (in_context, is_rest_clean) = self.changes_by(via, spec, (document, &body), screen).await?;
+                // The first call's changes still count if the second fails open.
+                if is_rest_clean {
+                    changes.clear();
+                }
+                changes.extend(in_context);
+                screened = self.apply(spec, (document, &body), &changes)?;
             }
-            if is_rest_clean {
-                new.remember(&screened);
-            }
+            new.filter(|_| is_rest_clean).inspect(|new| new.remember(&screened));
             body = screened;
         }
         Ok(body)
     }
 
-    /// Asks one service about `shown`, and applies its changes to `body`. Also returns [`Passed::is_rest_clean`].
-    async fn screen_by(
+    /// Asks one service about a body. Returns the new texts by the old, and [`Passed::is_rest_clean`].
+    async fn changes_by(
         &self,
         via: (&NodeContext, &Providers),
         spec: &GuardrailSpec,
-        (document, body, shown): (Document, &Bytes, &Bytes),
+        (document, body): (Document, &Bytes),
         screen: &mut Screen,
-    ) -> Result<(Bytes, bool), RequestError> {
-        let Ok(content) = document.content(shown, spec) else {
+    ) -> Result<(HashMap<String, String>, bool), RequestError> {
+        let Ok(content) = document.content(body, spec) else {
             return self
                 .fail(spec, &"the response to screen is not JSON", screen)
-                .map(|()| (body.clone(), false));
+                .map(|()| (HashMap::new(), false));
         };
         let Passed { new_texts, is_rest_clean, .. } = self.ask(via, spec, &content, screen).await?;
-        if new_texts.is_empty() {
-            return Ok((body.clone(), is_rest_clean));
+        let changes = content.changes(&new_texts).into_iter().map(|(old, new)| (old.into(), new.into()));
+        Ok((changes.collect(), is_rest_clean))
+    }
+
+    fn apply(
+        &self,
+        spec: &GuardrailSpec,
+        (document, body): (Document, &Bytes),
+        changes: &HashMap<String, String>,
+    ) -> Result<Bytes, RequestError> {
+        if changes.is_empty() {
+            return Ok(body.clone());
         }
-        let replaced = document.replace(body, spec, &content.changes(&new_texts));
-        Ok((replaced.map_err(|_| self.unavailable(spec))?, is_rest_clean))
+        document.replace(body, spec, changes).map_err(|_| self.unavailable(spec))
     }
 
     /// Treats content that is too large to hold as a failure of every guardrail.

@@ -58,10 +58,10 @@ impl Document {
         self,
         body: &Bytes,
         spec: &GuardrailSpec,
-        changes: &HashMap<&str, &str>,
+        changes: &HashMap<String, String>,
     ) -> Result<Bytes, NotJson> {
         let replace = WholeTexts::new(|text: &str, out: &mut String| {
-            out.push_str(changes.get(text).copied().unwrap_or(text));
+            out.push_str(changes.get(text).map_or(text, String::as_str));
         });
         self.rewrite(body, &mut replace.decoding_json(Content::decodes_json(spec)))
     }
