@@ -9,8 +9,10 @@ import time
 import httpx
 import pytest
 
+from support.admin import Admin
 from support.canned import HANG, Canned, event, head
 from support.command import done, quorate, shown
+from support.node_file import NodeFile
 from support.trio import Trio, spend_all
 from support.trio import ask as ask_trio
 from support.wait import eventually
@@ -151,6 +153,18 @@ def test_a_drain_that_is_taken_back_and_asked_for_again_while_the_node_is_away_i
     finally:
         os.kill(node.pid, signal.SIGCONT)
     eventually(lambda: state(own_cluster, node) == "drained", what="a second drain that ends")
+
+
+def test_a_node_is_ready_only_when_its_start_can_no_longer_end_a_drain(tmp_path):
+    file = NodeFile(tmp_path, found=True)
+    for starts in (1, 2, 3):
+        process = file.start()
+        try:
+            file.wait_for(process, "/readyz")
+            admin = Admin(f"http://{file.admin}", file.data.joinpath("admin-token").read_text().strip())
+            assert [node["starts"] for node in admin.items("/nodes")] == [starts]
+        finally:
+            process.kill()
 
 
 @pytest.mark.timeout(180)

@@ -299,8 +299,6 @@ def test_compare_two_routes_in_a_streamed_conversation(console, gateway, route, 
 
 def test_drain_a_node(console, gateway):
     gateway.come("gw-2", unready_ms=0)
-    # A node records its start a moment after it is ready, and that ends any drain.
-    eventually(lambda: all(node["starts"] for node in gateway.admin.items("/nodes")))
     console.open("cluster")
     card = console.page.get_by_role("region", name="gw-2")
     console.open_dialog("Drain", card)

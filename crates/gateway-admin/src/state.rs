@@ -2,6 +2,7 @@
 
 use crate::client_url::ClientUrl;
 use crate::error::AdminError;
+use crate::health::checks::Session;
 use crate::login_limit::LoginLimit;
 use crate::node_traits::alert_sender::AlertSender;
 use crate::node_traits::bill_source::ConfiguredBill;
@@ -69,8 +70,11 @@ impl Admin {
     /// Returns whether this node takes requests, as `/readyz` reports it.
     #[must_use]
     pub fn is_serving(&self) -> bool {
-        let is_ready = self.replica().is_ok_and(|it| it.readiness(self.clock.mono()) == Readiness::Ready);
-        is_ready && self.request_path.get().is_some_and(|path| path.is_open() && !path.is_draining())
+        let is_open = self.request_path.get().is_some_and(|path| path.is_open() && !path.is_draining());
+        self.replica().is_ok_and(|it| {
+            it.readiness(self.clock.mono()) == Readiness::Ready
+                && Session::of(&**it, is_open) == Session::Open
+        })
     }
 
     /// Returns a catalogue that has only the cluster's loaded prices, with the time and the format level. It is

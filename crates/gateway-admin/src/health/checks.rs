@@ -27,6 +27,8 @@ pub(crate) struct NodeHealth {
 pub(crate) enum Session {
     Open,
     Missing,
+    /// Recording a start ends any drain, so a node that was ready before that could lose an operator's.
+    StartNotRecorded,
 }
 
 /// The result of one check.
@@ -169,6 +171,9 @@ impl NodeHealth {
         let session = match self.session {
             Session::Open => Check::new("session", CheckState::Ok, "open"),
             Session::Missing => Check::new("session", CheckState::Failed, "no ledger session yet"),
+            Session::StartNotRecorded => {
+                Check::new("session", CheckState::Failed, "this start is not recorded yet")
+            }
         };
         let lease = self.lease();
         Report(vec![draining, session, lease, self.leader(CheckState::Degraded), self.clock(), self.stall()])

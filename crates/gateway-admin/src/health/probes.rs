@@ -90,17 +90,24 @@ impl Probes {
             lease_expired_for: has_expired.then(|| now.since(lease.end())),
             has_working_log: lease.has_working_log(now),
             readiness: replica.readiness(now),
-            session: if request_path.is_some_and(|request_path| request_path.is_open()) {
-                Session::Open
-            } else {
-                Session::Missing
-            },
+            session: Session::of(&**replica, request_path.is_some_and(|request_path| request_path.is_open())),
             is_draining: request_path.is_some_and(|request_path| request_path.is_draining()),
         })
     }
 
     fn report(&self, run_checks: impl FnOnce(&NodeHealth) -> Report) -> Report {
         self.node_health().as_ref().map_or_else(checks::not_a_member, run_checks)
+    }
+}
+
+impl Session {
+    pub(crate) fn of(replica: &dyn Replica, is_open: bool) -> Self {
+        let recorded = replica.membership().read().get(replica.node()).map(|own| own.boot);
+        match recorded {
+            _ if !is_open => Self::Missing,
+            Some(boot) if boot != replica.boot() => Self::StartNotRecorded,
+            Some(_) | None => Self::Open,
+        }
     }
 }
 
