@@ -68,6 +68,21 @@ def test_the_machine_and_the_file_of_a_node_are_examined_also_while_it_does_not_
     assert (code, states(found, "file")) == (1, ["fail"])
 
 
+def test_only_a_node_that_has_not_joined_needs_its_join_token(tmp_path):
+    file = NodeFile(tmp_path, join_token_file=str(tmp_path / "deleted"))
+    file.write()
+    assert states(examined("--config", file.path)[1], "secrets") == ["warn"]
+    joining, file.cluster = file.cluster, {"found": True}
+    process = file.start()
+    try:
+        file.wait_for(process, "/readyz")
+    finally:
+        process.kill()
+    file.cluster = joining
+    file.write()
+    assert states(examined("--config", file.path)[1], "secrets") == []
+
+
 def test_without_an_admin_key_the_doctor_says_what_is_missing(cluster):
     code, found = examined(QUORATE_SERVER=cluster.nodes[0].admin_url)
     assert (code, states(found, "cluster")) == (1, ["fail"])

@@ -51,6 +51,12 @@ pub(crate) struct Bootstrap<'a> {
     pub(crate) search: Option<ClusterSearch>,
 }
 
+/// Checks whether a data directory belongs to a cluster, so that its node needs no join token.
+#[must_use]
+pub fn is_member(data_dir: &Path) -> bool {
+    Identity::load(data_dir).is_ok_and(|identity| identity.is_some_and(|it| it.place.is_some()))
+}
+
 impl Bootstrap<'_> {
     /// Resumes, creates a cluster, joins one, or waits for an operator's call.
     ///

@@ -2,6 +2,7 @@
 
 use super::findings::{Findings, Severity, severity_of};
 use quorate_domain::Clock;
+use quorate_node::internal::is_member;
 use quorate_node::{ConfigFile, FirstStart, Settings, SystemClock};
 use rustix::fs::statvfs;
 use rustix::process::{Resource, getrlimit};
@@ -70,7 +71,9 @@ fn mode(path: &Path) -> io::Result<u32> {
 fn secrets(config: &Path, settings: &Settings, findings: &mut Findings) {
     let text = quorate_input::text::read(config).unwrap_or_default();
     let mut files: Vec<PathBuf> = named_files(&text);
-    if let FirstStart::Join(token) = &settings.cluster.first_start {
+    if let FirstStart::Join(token) = &settings.cluster.first_start
+        && (token.exists() || !is_member(&settings.data_dir))
+    {
         files.push(token.clone());
     }
     for file in files {
