@@ -113,12 +113,16 @@ impl Rules {
     fn forecast(usage: &BudgetUsage, now: LogTime) -> Option<Finding> {
         let forecast = Forecast::of(usage.window, usage.spent, usage.limit, now)?;
         let left = forecast.exhausted_at.filter(|_| !usage.has_reached(100))?.since(now).millis();
+        let (exhausted_in, ends_in) = (roughly(left), roughly(usage.window.end?.since(now).millis()));
+        let before = if exhausted_in == ends_in {
+            "shortly before the window ends".to_owned()
+        } else {
+            format!("before the window ends in {ends_in}")
+        };
         let message = format!(
-            "at its rate so far, {} exhausts its {} in {}, before the window ends in {}: {} spent",
+            "at its rate so far, {} exhausts its {} in {exhausted_in}, {before}: {} spent",
             usage.subject,
             usage.describe(),
-            roughly(left),
-            roughly(usage.window.end?.since(now).millis()),
             usage.spent(),
         );
         let mut finding = usage.finding("budget_forecast", message, now);
@@ -310,6 +314,8 @@ mod tests {
             forecast(250, 11).unwrap(),
             "at its rate so far, team:search exhausts its budget of $500.00 (month) in 10 days, before the window ends in 21 days: $250.00 spent"
         );
+        let close = Rules::forecast(&usage(163), day(11).plus(quorate_domain::Span::from_millis(HOUR_MS)));
+        assert!(close.unwrap().message.contains("in 20 days, shortly before the window ends: "));
     }
 
     #[test]

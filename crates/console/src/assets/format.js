@@ -1,6 +1,9 @@
 // Formats numbers, times, names and command lines.
 
+import { h } from "./dom.js";
+
 /** @import { Api } from "./api.js" */
+/** @import { Child } from "./dom.js" */
 
 /**
  * A number, or a decimal text as the API writes dollars.
@@ -66,8 +69,14 @@ export const utcDay = timeFormat({ month: "short", day: "numeric", timeZone: "UT
 /** @type {(name: string) => string} */
 export const words = (name) => name.charAt(0).toUpperCase() + name.slice(1).replaceAll("_", " ");
 
-/** @type {(text: string) => string} */
-export const sentence = (text) => text.replace(/^[a-z]+\b(?![.:/-])/, words) + (/[.!?]$/.test(text) ? "" : ".");
+/**
+ * Makes a sentence of the API's message, and shows what that has between backticks as code.
+ * @type {(text: string) => Child[]}
+ */
+export const sentence = (text) =>
+  (text.replace(/^[a-z]+\b(?![.:/-])/, words) + (/[.!?]$/.test(text) ? "" : "."))
+    .split(/`([^`]+)`/)
+    .map((part, index) => (index % 2 ? h("code", part) : part));
 
 /** @type {(number: Figure, noun: string) => string} */
 export const plural = (number, noun) =>

@@ -29,7 +29,7 @@ function about(alert) {
 export const ALERT_COLUMNS = [
   ["Time", (row) => time(row.at)],
   ["Alert", (row) => [kindName(row.kind), " ", row.state !== "event" && badge(row.state)]],
-  ["About", about],
+  ["About", about, "fold"],
   ["Message", (row) => sentence(row.message), "wrap"],
 ];
 

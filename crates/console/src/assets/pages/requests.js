@@ -176,7 +176,7 @@ async function pickerField(name, chosen) {
   return { name, control: (attributes, value) => picker(choices, value, "Any", attributes) };
 }
 
-/** @type {(request: Api["Record"]) => string} */
+/** @type {(request: Api["Record"]) => Child} */
 const reason = ({ failure, error }) => sentence(failure?.summary ?? error?.replaceAll("_", " ") ?? "");
 
 /** @type {(request: Api["Record"], target: "/requests/{request_id}") => HTMLElement} */
