@@ -314,7 +314,7 @@ mod tests {
             forecast(250, 11).unwrap(),
             "at its rate so far, team:search exhausts its budget of $500.00 (month) in 10 days, before the window ends in 21 days: $250.00 spent"
         );
-        let close = Rules::forecast(&usage(163), day(11).plus(quorate_domain::Span::from_millis(HOUR_MS)));
+        let close = Rules::forecast(&usage(163), day(11).plus(Span::from_millis(HOUR_MS)));
         assert!(close.unwrap().message.contains("in 20 days, shortly before the window ends: "));
     }
 
