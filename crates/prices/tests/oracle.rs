@@ -246,6 +246,12 @@ fn the_higher_price_wins_where_the_sources_disagree() {
         let price = listing.price_at(embedded_date().unwrap().start());
         [price.input.get() * halves[0] / 2, price.output.get() * halves[1] / 2]
     };
+    // An operator's own price gets these percentages for long prompts.
+    let surcharges = |listing: &Listing| {
+        let price = listing.price_at(embedded_date().unwrap().start());
+        let tier = *price.context_tiers?.first()?;
+        Some([100 * tier.input.get() / price.input.get(), 100 * tier.output.get() / price.output.get()])
+    };
     // LiteLLM has half or twice the rate of input, and of output.
     for halves in [[1, 1], [1, 4], [4, 1], [4, 4]] {
         let entry = |listing: &Listing| {
@@ -257,6 +263,7 @@ fn the_higher_price_wins_where_the_sources_disagree() {
         let table = generate(&genai, &alone.listings().map(entry).collect());
         for (seed, (own, merged)) in alone.listings().zip(table.listings()).enumerate() {
             assert_eq!(rates(merged, [2, 2]), rates(own, halves.map(|it| it.max(2))), "{}", own.name);
+            assert_eq!(surcharges(merged), surcharges(own), "{} with {halves:?}", own.name);
             let result = runner(seed).run(&draws(), |draw| {
                 let at = time_of(own, &Draw { is_later: false, ..draw });
                 let price = own.price_at(at);

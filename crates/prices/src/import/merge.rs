@@ -87,7 +87,12 @@ fn of_both(first: &Listing, second: &Listing) -> Listing {
     let is_same_base = (main.price.input, main.price.output) == (other.price.input, other.price.output);
     let (input, output) =
         (main.price.input.max(other.price.input), main.price.output.max(other.price.output));
-    let mut price = fill(&Prices { input, output, ..main.price }, &other.price, Take::Everything);
+    let mut price = Prices { input, output, ..main.price };
+    if (input, output) != (main.price.input, main.price.output) {
+        // A context tier rises with its base rates, because an operator's own price gets it in proportion to those.
+        price = fill(&Prices { context_tiers: None, ..price }, &main.price, Take::Everything);
+    }
+    let mut price = fill(&price, &other.price, Take::Everything);
     price.per_request = price.per_request.max(other.price.per_request);
     for class in TokenClass::ALL {
         rate_mut(&mut price, class).into_iter().for_each(|rate| *rate = other.price.stated(class).max(*rate));
