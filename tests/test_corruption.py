@@ -138,6 +138,17 @@ def test_a_flipped_byte_is_found_at_the_next_start(kept, kind):
                 kept.is_refused()
 
 
+@pytest.mark.parametrize("pattern", ["raft/*.log", "journal/*.log"])
+def test_a_damaged_length_is_not_taken_for_a_torn_end(kept, pattern):
+    kept.renew()
+    path = kept.files(pattern)[-1]
+    content = bytearray(path.read_bytes())
+    # The high byte of the length of the first record in the last block of 32 KiB.
+    content[(len(content) - 1) // 32768 * 32768 + 5] = 0xFF
+    path.write_bytes(content)
+    kept.is_refused()
+
+
 @pytest.mark.parametrize("kind", MISSED)
 def test_a_file_that_is_gone_is_missed_at_the_next_start(kept, kind):
     for path in kept.files(KINDS[kind]):
