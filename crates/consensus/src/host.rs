@@ -10,7 +10,7 @@ mod os_disk;
 mod read_only_database;
 mod rocksdb_tables;
 mod tcp;
-mod wal_tail;
+mod wal_check;
 pub(crate) mod write_batching;
 pub(crate) mod write_stall_timer;
 

@@ -1,7 +1,7 @@
 //! The real database: RocksDB and its options.
 
 use super::RecordVisitor;
-use super::{Durability, Table, Tables, Write, wal_tail};
+use super::{Durability, Table, Tables, Write, wal_check};
 use crate::store_error::StoreError;
 use rocksdb::{
     BlockBasedOptions, Cache, ColumnFamily, DB, DBCompressionType, DBRecoveryMode, Direction, IteratorMode,
@@ -35,7 +35,7 @@ pub(super) struct Rocks {
 impl Rocks {
     pub(super) fn open(dir: &Path, tables: &[Table]) -> Result<Self, StoreError> {
         std::fs::create_dir_all(dir).map_err(|error| StoreError::from_io(dir, &error))?;
-        wal_tail::check(dir)?;
+        wal_check::check(dir)?;
         let names = tables.iter().map(|table| (table.0, options()));
         let raw = DB::open_cf_with_opts(&options(), dir, names)
             .map_err(|error| StoreError::from_rocksdb(dir, &error))?;
@@ -45,7 +45,7 @@ impl Rocks {
     /// Opens a database read-only. RocksDB does not check whether another process has it open, so the caller
     /// passes the lock.
     pub(super) fn read_only(dir: &Path, tables: &[Table], lock: Option<File>) -> Result<Self, StoreError> {
-        wal_tail::check(dir)?;
+        wal_check::check(dir)?;
         let mut existing_only = options();
         existing_only.create_if_missing(false);
         let names = tables.iter().map(|table| (table.0, options()));
@@ -93,7 +93,10 @@ impl Tables for Rocks {
         let mut batch = WriteBatch::default();
         writes.into_iter().for_each(|write| self.add(&mut batch, write));
         let mut options = WriteOptions::default();
-        options.set_sync(durability == Durability::Synced);
+        if durability == Durability::Synced {
+            batch.put_log_data(wal_check::SYNCED_MARK);
+            options.set_sync(true);
+        }
         self.raw.write_opt(batch, &options).map_err(|error| self.error(&error))
     }
 
