@@ -201,6 +201,30 @@ def test_bedrock_gets_a_long_text_in_parts_and_a_failed_part_hides_no_finding_of
     assert error_of(chat(node, key, route, f"crash {filler * 2}taxes")) == (400, "guardrail_blocked")
 
 
+def test_a_mask_stays_if_bedrock_fails_open_on_its_part_of_the_whole_conversation(cluster, model, service):
+    last_parts = []
+
+    def by_context(request):
+        text = "".join(block["text"]["text"] for block in request.json()["content"])
+        if "Call Ann Lee" in text and "Who?" not in text:
+            return 200, {"action": "NONE"}
+        if "last" in text:
+            last_parts.append(text)
+            if len(last_parts) > 1:
+                return 500, {}
+        return bedrock_with_quota(request)
+
+    service.script, node, filler = by_context, cluster.nodes[0], "word " * 6_000
+    fields = {"action": "mask", "applies_to": "input", "fail_open": True, "only_new_messages": True}
+    route, key = guarded(cluster, model, service.url, **fields, **BEDROCK)
+    messages = [{"role": "user", "content": "Who?"}, {"role": "assistant", "content": "Call Ann Lee"}]
+    content(chat(node, key, route, messages=messages))
+    messages.append({"role": "user", "content": f"first Ann Lee {filler} last Ann Lee"})
+    content(chat(node, key, route, messages=messages))
+    assert len(last_parts) == 2
+    assert model.sent()["messages"][-1]["content"] == f"first [NAME] {filler} last [NAME]"
+
+
 @pytest.mark.parametrize(
     ("statuses", "headers", "status", "wait_min"),
     [

@@ -108,11 +108,9 @@ impl External {
             if is_rest_clean && new.as_ref().is_some_and(|new| new.needs_context(&screened)) {
                 let in_context;
                 (in_context, is_rest_clean) = self.changes_by(via, spec, (document, &body), screen).await?;
-                // The first call's changes still count if the second fails open.
-                if is_rest_clean {
-                    changes.clear();
-                }
-                changes.extend(in_context);
+                // If the second call fails open, it may have judged only a part of a text, so the first prevails.
+                changes =
+                    if is_rest_clean { in_context } else { in_context.into_iter().chain(changes).collect() };
                 screened = self.apply(spec, (document, &body), &changes)?;
             }
             new.filter(|_| is_rest_clean).inspect(|new| new.remember(&screened));
