@@ -37,6 +37,12 @@ pub(crate) fn start(level: &str) -> Result<Filter> {
         .with(lines.with_writer(Lines(&*STDERR)))
         .try_init()
         .context("cannot start logging")?;
+    // A panic aborts the process, and the queued lines may explain it.
+    let report = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |panic| {
+        flush();
+        report(panic);
+    }));
     Ok(Filter(handle))
 }
 
