@@ -69,7 +69,7 @@ impl History {
             (
                 "Raft's files: the last quarter's peak against the earlier one",
                 1.1,
-                raft.map(|it| late_growth(it, peak)),
+                raft.map(|it| late_growth(it, lasting_peak)),
             ),
         ] {
             goals.add(what, limit, peak(&of_nodes));
@@ -89,6 +89,13 @@ impl History {
 fn late_growth(series: &[f64], statistic: fn(&[f64]) -> f64) -> f64 {
     let (early, late) = series.split_at(series.len() * 3 / 4);
     statistic(late) / statistic(early)
+}
+
+/// Returns the highest level that two samples in a row reach.
+///
+/// Each compaction of RocksDB preallocates its output for some milliseconds, which a single sample meets only by chance.
+fn lasting_peak(series: &[f64]) -> f64 {
+    series.windows(2).map(|pair| pair[0].min(pair[1])).fold(0.0, f64::max)
 }
 
 /// Returns the space allocated to a file or directory. A file that is deleted meanwhile counts as empty.
@@ -113,6 +120,16 @@ mod tests {
                 history.nodes[figure][2] = series(2.0);
             }
             assert_eq!(history.check(&mut Goals::default()).is_ok(), growing.is_none(), "{growing:?}");
+        }
+    }
+
+    #[test]
+    fn a_late_spike_of_rafts_files_counts_only_if_it_lasts() {
+        for (samples, is_steady) in [(1, true), (2, false)] {
+            let mut history = History::default();
+            history.nodes.as_flattened_mut().fill(vec![30.0; 120]);
+            history.nodes[2][0][100..][..samples].fill(46.0);
+            assert_eq!(history.check(&mut Goals::default()).is_ok(), is_steady, "{samples}");
         }
     }
 }
