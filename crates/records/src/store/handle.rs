@@ -38,7 +38,7 @@ pub struct Store {
     spend_retention: Span,
     /// The records that are not built yet. Lock it after `queue`, so that none is ever in neither.
     unbuilt: Mutex<Vec<BuildRecord>>,
-    queue: Mutex<Queue>,
+    queue: Arc<Mutex<Queue>>,
     /// Wakes the writer before the queue is full of bodies.
     filling: Notify,
     pub(super) writer: Mutex<Writer>,
@@ -75,7 +75,7 @@ impl Store {
             metrics,
             spend_retention: settings.spend_retention,
             unbuilt: Mutex::default(),
-            queue: Mutex::default(),
+            queue: Arc::clone(&writer.queue),
             filling: Notify::new(),
             writer: Mutex::new(writer),
             erasures: Mutex::default(),
@@ -223,11 +223,10 @@ impl Store {
         let mut writer = self.writer.lock();
         let mut locked = self.complete_queue();
         let successor = locked.successor();
-        let mut queue = std::mem::replace(&mut *locked, successor);
+        let queue = std::mem::replace(&mut *locked, successor);
         drop(locked);
-        queue.bodies.retain(|(id, _)| !writer.erased_bodies.contains(id));
         if !queue.is_empty() {
-            writer.ingest(&queue);
+            writer.ingest(queue);
         }
         writer
     }

@@ -13,7 +13,10 @@ use std::collections::BTreeMap;
 /// Several seconds of a node's highest request rate.
 const RECORDS_MAX: usize = 1 << 16;
 const RECORD_BYTES_MAX: usize = 64 << 20;
-const BODY_BYTES_MAX: usize = 16 << 20;
+/// Hundreds of an agent's requests, which may arrive while the writer waits for the disk to sync a file.
+const BODY_BYTES_MAX: usize = 64 << 20;
+/// At this size, the writer does not wait for its next round.
+const BODY_BYTES_DUE: usize = 4 << 20;
 
 /// A successful request's duration and time to its first token, in microseconds.
 pub(super) type Timing = (u64, Option<u64>);
@@ -34,7 +37,7 @@ pub(super) struct Queue {
     index: Vec<(usize, LogTime)>,
     /// The totals by half hour, also of the records that did not fit.
     pub(super) half_hours: BTreeMap<u64, HalfHourSums>,
-    pub(super) bodies: Vec<(u64, Captured)>,
+    bodies: Vec<(u64, Captured)>,
     body_bytes: usize,
 }
 
@@ -70,9 +73,14 @@ impl Queue {
         has_room
     }
 
+    pub(super) fn take_bodies(&mut self) -> Vec<(u64, Captured)> {
+        self.body_bytes = 0;
+        std::mem::take(&mut self.bodies)
+    }
+
     /// Returns whether the writer should not wait for its next round.
     pub(super) const fn is_filling(&self) -> bool {
-        self.body_bytes >= BODY_BYTES_MAX / 4
+        self.body_bytes >= BODY_BYTES_DUE
     }
 
     /// Returns an empty queue with room for as many records as this one has.

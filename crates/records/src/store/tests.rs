@@ -229,6 +229,19 @@ fn a_stalled_writer_on_a_full_disk_drops_records_and_keeps_their_totals() {
 }
 
 #[test]
+fn bodies_do_not_wait_for_a_segment_that_is_being_sealed() {
+    let dir = tempfile::tempdir().unwrap();
+    let (store, _) = with_registry(dir.path(), settings());
+    store.record(record(1));
+    let mut writer = store.current();
+    store.record_provider_message(7, "overloaded".to_owned());
+    writer.seal();
+    let found = super::bodies::find(&writer.directory, store.node, store.clock.wall(), 7).unwrap();
+    assert_eq!(found.unwrap().response.unwrap(), "overloaded");
+    assert!(only_file(&dir.path().join("requests")).exists());
+}
+
+#[test]
 fn bodies_expire_before_their_record_and_the_record_before_its_totals() {
     let (dir, clock) = (tempfile::tempdir().unwrap(), Arc::<TestClock>::default());
     let store = open(dir.path(), 1, settings(), &clock);

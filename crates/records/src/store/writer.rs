@@ -4,6 +4,7 @@
 
 use super::batch::{Batch, encode_unnumbered};
 use super::bodies::OpenFile;
+use super::body_frames::Captured;
 use super::directory::{self, Directory, ignore_missing};
 use super::export_cursors::{self, TOTALS};
 use super::file_names::{BodiesFile, FileId, FileName, Segment};
@@ -15,23 +16,30 @@ use super::settings::Settings;
 use crate::format::{decode_rows, frames, spool_to_parquet};
 use crate::record::RequestRecord;
 use crate::spend::{HALF_HOUR_MS, Period};
+use parking_lot::Mutex;
 use quorate_domain::{Clock, LogTime, MonoTime, Span};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
-use std::{fs, io};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::Duration;
+use std::{fs, io, thread};
 
 const SPOOL: &str = "spool";
 /// The spool is sealed at this many records, this many bytes or this age. It is also held in memory.
 pub(super) const SEGMENT_RECORDS: usize = 16_384;
 const SEGMENT_BYTES: usize = 32 << 20;
 const SEGMENT_AGE: Span = Span::from_millis(15 * 60_000);
+/// How often the queued bodies are written while a segment is encoded.
+const BODIES_INTERVAL: Duration = Duration::from_millis(10);
 /// The least time between two checkpoints. Large totals wait longer, to bound the cost of rewriting them.
 const CHECKPOINT_INTERVAL_MS: u64 = 5_000;
 const CHECKPOINT_ROWS_PER_MS: u64 = 2;
 const FAILURE_LOG_INTERVAL: Span = Span::from_millis(60_000);
 
 pub(super) struct Writer {
+    /// Lock it after the writer.
+    pub(super) queue: Arc<Mutex<Queue>>,
     pub(super) directory: Directory,
     /// The records in the spool, in the order of their sequence numbers.
     pub(super) unsealed: Vec<Arc<Batch>>,
@@ -71,6 +79,7 @@ impl Writer {
         metrics: Metrics,
     ) -> Self {
         let mut writer = Self {
+            queue: Arc::default(),
             directory: Directory::empty(root, metrics.damaged_bytes.clone()),
             unsealed: Vec::new(),
             totals: PendingTotals::default(),
@@ -162,22 +171,12 @@ impl Writer {
     }
 
     /// Takes everything in a queue.
-    pub(super) fn ingest(&mut self, queue: &Queue) {
+    pub(super) fn ingest(&mut self, mut queue: Queue) {
         let (first_sequence, n_records) = (self.next_sequence, queue.rows().len() as u64);
         self.next_sequence += n_records;
         // The queue overflows only when it holds records, so each batch of totals has a new version.
         queue.half_hours.iter().for_each(|(half_hour, sums)| self.add_totals(*half_hour, sums));
-        let bodies = &queue.bodies;
-        if self.room < Room::RecordsAndBodies {
-            self.metrics.dropped(Dropped::Bodies, bodies.len() as u64);
-        } else if !bodies.is_empty() {
-            let next =
-                (BodiesFile { node: self.node, opened: self.clock.wall() }, self.settings.body_bytes_max);
-            let appended = super::bodies::append(&mut self.directory, &mut self.bodies_file, next, bodies);
-            if self.check("write bodies", appended).is_none() {
-                self.metrics.dropped(Dropped::Bodies, bodies.len() as u64);
-            }
-        }
+        self.write_bodies(queue.take_bodies());
         if self.room < Room::Records {
             return self.metrics.dropped(Dropped::Record, n_records);
         }
@@ -190,6 +189,20 @@ impl Writer {
                 batch.push((self.node, sequence), ended_at, row);
             }
             self.spool(batch);
+        }
+    }
+
+    fn write_bodies(&mut self, mut bodies: Vec<(u64, Captured)>) {
+        bodies.retain(|(id, _)| !self.erased_bodies.contains(id));
+        if self.room < Room::RecordsAndBodies {
+            self.metrics.dropped(Dropped::Bodies, bodies.len() as u64);
+        } else if !bodies.is_empty() {
+            let next =
+                (BodiesFile { node: self.node, opened: self.clock.wall() }, self.settings.body_bytes_max);
+            let appended = super::bodies::append(&mut self.directory, &mut self.bodies_file, next, &bodies);
+            if self.check("write bodies", appended).is_none() {
+                self.metrics.dropped(Dropped::Bodies, bodies.len() as u64);
+            }
         }
     }
 
@@ -241,8 +254,7 @@ impl Writer {
 
     fn write_segment(&mut self, batches: &[Arc<Batch>], n_records: u64) -> io::Result<()> {
         let (Some(first), Some(last)) = (batches.first(), batches.last()) else { return Ok(()) };
-        let rows: Vec<_> = batches.iter().flat_map(|batch| batch.rows()).collect();
-        let bytes = spool_to_parquet::<RequestRecord>(&rows)?;
+        let bytes = self.encode_segment(batches)?;
         let segment = Segment {
             node: self.node,
             first_sequence: first.first_sequence,
@@ -253,6 +265,25 @@ impl Writer {
             checksum: crc32fast::hash(&bytes),
         };
         self.directory.write(FileId::own(FileName::Segment(segment)), &bytes)
+    }
+
+    /// Encodes on another thread, and writes the queued bodies meanwhile. Encoding gives way to requests, so on a
+    /// busy core it takes long enough for bodies to fill their queue.
+    fn encode_segment(&mut self, batches: &[Arc<Batch>]) -> io::Result<Vec<u8>> {
+        let rows: Vec<_> = batches.iter().flat_map(|batch| batch.rows()).collect();
+        let (sender, encoded) = mpsc::channel();
+        thread::scope(|scope| {
+            let encode = move || drop(sender.send(spool_to_parquet::<RequestRecord>(&rows)));
+            thread::Builder::new().name("seal-records".to_owned()).spawn_scoped(scope, encode)?;
+            loop {
+                let bodies = self.queue.lock().take_bodies();
+                self.write_bodies(bodies);
+                match encoded.recv_timeout(BODIES_INTERVAL) {
+                    Err(RecvTimeoutError::Timeout) => {}
+                    ended => return ended.map_err(io::Error::other)?,
+                }
+            }
+        })
     }
 
     /// Writes the pending totals to their files.
