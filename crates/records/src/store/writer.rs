@@ -271,10 +271,14 @@ impl Writer {
     /// busy core it takes long enough for bodies to fill their queue.
     fn encode_segment(&mut self, batches: &[Arc<Batch>]) -> io::Result<Vec<u8>> {
         let rows: Vec<_> = batches.iter().flat_map(|batch| batch.rows()).collect();
+        let encode = || spool_to_parquet::<RequestRecord>(&rows);
         let (sender, encoded) = mpsc::channel();
         thread::scope(|scope| {
-            let encode = move || drop(sender.send(spool_to_parquet::<RequestRecord>(&rows)));
-            thread::Builder::new().name("seal-records".to_owned()).spawn_scoped(scope, encode)?;
+            let encoder = thread::Builder::new().name("seal-records".to_owned());
+            if encoder.spawn_scoped(scope, move || drop(sender.send(encode()))).is_err() {
+                // A process at its limit of threads must not lose the records.
+                return encode();
+            }
             loop {
                 let bodies = self.queue.lock().take_bodies();
                 self.write_bodies(bodies);
