@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from decimal import Decimal
 from pathlib import Path
 
+import pytest
 from crash_waste import LARGE, SMALL, measure
 from support.gateway import Gateway
 from support.node_file import NodeFile
@@ -18,7 +19,8 @@ def test_one_large_request_inflates_neither_the_grant_nor_the_watermark(tmp_path
     assert granted < 2 and wasted < Decimal("0.1")
 
 
-def test_an_outdated_tally_is_not_believed(tmp_path, providers):
+@pytest.mark.parametrize("restored", [slice(None), slice(1), slice(-1, None)], ids=["all", "first", "last"])
+def test_an_outdated_tally_is_not_believed(tmp_path, providers, restored):
     provider, file = providers(), NodeFile(tmp_path / "node", found=True)
     with tempfile.TemporaryDirectory(dir="/dev/shm") as memory, ThreadPoolExecutor(4) as pool:
         file.env = {**os.environ, "RUNTIME_DIRECTORY": memory}
@@ -30,7 +32,7 @@ def test_an_outdated_tally_is_not_believed(tmp_path, providers):
             key = node.admin.key(budgets=[{"unit": "tokens", "limit": 100_000}])
             budget = node.admin.budget_of(key)
             node.chat(key["secret"]).raise_for_status()
-            old = {lane: lane.read_bytes() for lane in Path(memory).glob("*.tally")}
+            old = {lane: lane.read_bytes() for lane in sorted(Path(memory).glob("*.tally"))[restored]}
             node.chat(key["secret"]).raise_for_status()
             eventually(lambda: node.admin.explain(budget)["used"] == provider.billed_tokens(), what="the report")
             provider.behave(hang=True)

@@ -46,6 +46,9 @@ async fn send(shared: &Shared, callers: Vec<Caller>) -> Option<()> {
     let wallet = shared.wallet.load_full()?;
     let requests = callers.iter().flat_map(|(requests, _)| requests.iter().cloned()).collect();
     let message = wallet.direct_message(requests, shared.clock.mono())?;
+    if !message.sync.report.reports.is_empty() {
+        wallet.stamp_tally();
+    }
     let responses = commit(shared, &wallet, message.sync.clone()).await?;
     wallet.apply_direct_response(&shared.replica.ledger().read(), &message, &responses, shared.clock.mono());
     if wallet.has_queued() || wallet.needs_flush() {

@@ -49,6 +49,7 @@ pub(crate) async fn flush(shared: &Shared, wallet: &Wallet) -> Result<(), Journa
     let flush_lock = shared.flush_lock.lock().await;
     let marks = wallet.marks(shared.clock.mono());
     if !marks.is_empty() {
+        wallet.stamp_tally();
         shared.journal.write(marks.begun, marks.written()).await.map_err(JournalFailure)?;
         wallet.journalled(&marks, shared.clock.mono());
         shared.journal_written.send_replace(());

@@ -169,6 +169,9 @@ async fn send_if_any(shared: &Shared, wallet: &Wallet, message: Option<&SyncMess
 async fn send(shared: &Shared, wallet: &Wallet, message: &SyncMessage) -> SyncResult {
     let sent = shared.clock.mono();
     let sync = Sync { generation: shared.journal.generation(), ..message.sync.clone() };
+    if !sync.reports.is_empty() {
+        wallet.stamp_tally();
+    }
     let response = shared.replica.propose_ledger(Command::Sync(sync), SYNC_TIMEOUT).await;
     shared.outage.record_call(sent, shared.clock.mono());
     match &response {

@@ -59,6 +59,7 @@ impl Funds {
             Refusal::Unavailable
         })?);
         open.report.generation = shared.journal.generation();
+        wallet.stamp_tally();
         let (id, unconfirmed) = (open.id(), Some(open.clone()));
         let mut job = HeldJob { id, shared: Arc::clone(shared), unconfirmed, is_sent: false };
         let outcome = shared.replica.propose_ledger(Command::OpenJob(open), timeout).await;

@@ -68,7 +68,7 @@
 //!
 //! The tally may lower a watermark, because each reservation is in the tally before its request is sent. That
 //! does not hold for an old copy, such as one from a snapshot of the machine's memory.
-//! [`FinalTally::is_outdated`] recognises a copy only by spending that the journal or the ledger knows of. An
+//! [`FinalTally::is_outdated`] recognises a whole copy only by spending that the journal or the ledger knows of. An
 //! unreported direct grant leaves no such trace, so no tally lowers its watermark.
 //!
 //! Two kinds of spending lie outside watermarks, and both are journalled too. An [`Overrun`] is on disk

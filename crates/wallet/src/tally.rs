@@ -8,11 +8,15 @@
 //! Each thread writes to a *lane* of its own, so that no request waits for another's system call. A lane is a header
 //! and then lines, all of five little-endian `u64`. Each write has a serial number, and an account's line with the
 //! highest one counts. Version 1 had one lane, and neither its header nor its lines had a fifth number.
+//!
+//! A current lane would hide that another is an old copy. So all lanes are *stamped* before the journal or the ledger
+//! learns of spending, and a tally is outdated if one of its lanes lacks a stamp that all had received.
 
 use crossbeam::utils::CachePadded;
 use parking_lot::Mutex;
 use quorate_domain::{Amount, BootId, BudgetId, LogTime, SessionId, WindowId};
 use quorate_ledger::{Ledger, Watermark};
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -21,6 +25,8 @@ use std::sync::{Arc, OnceLock};
 const MAGIC: u64 = u64::from_le_bytes(*b"qr-tally");
 const VERSION: u64 = 2;
 const LINE_BYTES: usize = 40;
+/// The key of a lane's latest stamp, which is no account's. Its `taken` holds [`Tally::stamped`].
+const STAMP: (BudgetId, WindowId) = (BudgetId::new(u64::MAX), WindowId::LIFETIME);
 
 /// Holds one node's tally. The content must never go back in time: it may only vanish as a whole.
 ///
@@ -73,6 +79,8 @@ type Lane = CachePadded<Mutex<Option<Writer>>>;
 pub(crate) struct Tally {
     lanes: OnceLock<Box<[Lane]>>,
     serial: AtomicU64,
+    /// Every lane has a stamp with at least this serial number.
+    stamped: AtomicU64,
 }
 
 #[derive(Debug)]
@@ -92,6 +100,7 @@ pub struct FinalTally {
     /// The process that ran the session.
     pub boot: BootId,
     lines: Lines,
+    has_old_lane: bool,
 }
 
 impl Tally {
@@ -114,8 +123,27 @@ impl Tally {
     /// Writes the totals of these accounts in one call to the store. The iterator must read them lazily.
     pub(crate) fn update(&self, accounts: impl Iterator<Item = ((BudgetId, WindowId), Totals)>) {
         static N_THREADS: AtomicUsize = AtomicUsize::new(0);
-        thread_local!(static THREAD: usize = N_THREADS.fetch_add(1, Ordering::Relaxed));
-        self.update_in(THREAD.with(|number| *number), accounts);
+        thread_local!(static LANE: Cell<usize> = Cell::new(N_THREADS.fetch_add(1, Ordering::Relaxed)));
+        // Threads that seldom write take numbers too, so two busy ones can start in one lane. One then moves on.
+        if self.lanes.get().is_some_and(|lanes| lanes[LANE.get() % lanes.len()].is_locked()) {
+            LANE.set(LANE.get().wrapping_add(1));
+        }
+        self.update_in(LANE.get(), accounts);
+    }
+
+    /// Stamps every lane, and then records in each that all have the stamp. So a crash on the way looks like no old
+    /// copy, and neither does a concurrent call.
+    pub(crate) fn stamp(&self) {
+        let Some(lanes) = self.lanes.get().filter(|lanes| lanes.len() > 1) else { return };
+        let line = || {
+            let taken = Amount::new(self.stamped.load(Ordering::Acquire));
+            (STAMP, Totals { taken, settled: Amount::ZERO })
+        };
+        let stamp_all = || (0..lanes.len()).for_each(|lane| self.update_in(lane, std::iter::once_with(line)));
+        let first = self.serial.fetch_add(1, Ordering::AcqRel) + 1;
+        stamp_all();
+        self.stamped.fetch_max(first, Ordering::AcqRel);
+        stamp_all();
     }
 
     fn update_in(&self, lane: usize, accounts: impl Iterator<Item = ((BudgetId, WindowId), Totals)>) {
@@ -185,21 +213,26 @@ impl FinalTally {
         let mut lines = Lines::new();
         let header = read_lane(first, &mut lines)?;
         let [.., session, boot, n_lanes] = header;
+        let mut stamps = vec![lines.remove(&STAMP).unwrap_or_default()];
         for number in 1..usize::try_from(n_lanes).ok()? {
             read_lane(&further(number)?, &mut lines).filter(|own| *own == header)?;
+            stamps.push(lines.remove(&STAMP).unwrap_or_default());
         }
-        Some(Self { session: SessionId::new(session), boot: BootId::new(boot), lines })
+        let stamped = stamps.iter().map(|(totals, _)| totals.taken.get()).max()?;
+        let has_old_lane = stamps.iter().any(|(_, serial)| *serial < stamped);
+        Some(Self { session: SessionId::new(session), boot: BootId::new(boot), lines, has_old_lane })
     }
 
     fn totals(&self, mark: &Watermark) -> Totals {
         self.lines.get(&(mark.budget, mark.window)).map(|(totals, _)| *totals).unwrap_or_default()
     }
 
-    /// Returns whether the journal or the ledger knows of more spending than the tally does. The tally is then
-    /// an old copy, such as one from a snapshot of the machine's memory, and must not be believed (G1).
+    /// Returns whether the journal or the ledger knows of more spending than the tally does, or a lane has missed a
+    /// stamp. The tally is then an old copy, such as one from a snapshot of the machine's memory, and must not be
+    /// believed (G1).
     #[must_use]
     pub fn is_outdated(&self, marks: &[Watermark], ledger: &Ledger) -> bool {
-        marks.iter().filter(|mark| mark.session == self.session).any(|mark| {
+        let lacks_spending = |mark: &Watermark| {
             let account = ledger.budget(mark.budget).and_then(|budget| budget.account(mark.window));
             let holding = account.and_then(|account| account.holding(self.session));
             let totals = self.totals(mark);
@@ -207,7 +240,8 @@ impl FinalTally {
             let logged = ledger.direct_grants().watermark(self.session, mark.budget, mark.window);
             let taken = totals.taken.max(logged.map(|it| it.settled).unwrap_or_default());
             holding.is_some_and(|it| !it.outstanding().is_zero() && taken < it.used.max(mark.settled))
-        })
+        };
+        self.has_old_lane || marks.iter().filter(|mark| mark.session == self.session).any(lacks_spending)
     }
 
     /// Lowers the session's watermarks to the amounts that it had actually reserved and settled (G4), but not

@@ -109,7 +109,7 @@ pub struct Node {
     pub zone: Option<Name>,
     /// The directory for the node's data. It is created if it is missing, and only its owner can access it.
     pub data_dir: PathBuf,
-    /// A directory on a tmpfs that outlives the process. The node keeps a small file there, which limits how
+    /// A directory on a tmpfs that outlives the process. The node keeps small files there, which limit how
     /// much budget a crash costs (`docs/quotas.md#dead-nodes`). The default is `$RUNTIME_DIRECTORY`, or else
     /// `/dev/shm`.
     pub runtime_dir: Option<PathBuf>,

@@ -54,6 +54,10 @@ fn taken(tally: &FinalTally, budget: u64) -> u64 {
     tally.lines.get(&account(budget, 0).0).map_or(0, |(totals, _)| totals.taken.get())
 }
 
+fn is_outdated(store: &Memory) -> bool {
+    FinalTally::load(store).unwrap().is_outdated(&[], &Ledger::default())
+}
+
 #[test]
 fn a_tally_counts_only_with_all_its_lanes() {
     let (store, other) = (Memory::default(), Memory::default());
@@ -66,6 +70,63 @@ fn a_tally_counts_only_with_all_its_lanes() {
     tally.discard();
     tally.update([account(1, 1); 9].into_iter());
     assert_eq!(*store.0.lock(), [None, None, None]);
+}
+
+#[test]
+fn a_crash_during_concurrent_stamps_leaves_the_tally_current() {
+    #[derive(Clone, Debug)]
+    struct Checked(Memory);
+
+    impl TallyStore for Checked {
+        fn load(&self) -> Option<Vec<u8>> {
+            self.0.load()
+        }
+
+        fn replace(&self, bytes: &[u8]) {
+            self.0.replace(bytes);
+        }
+
+        fn append(&self, bytes: &[u8]) {
+            self.0.append(bytes);
+            let at_a_crash = Memory(Arc::new(Mutex::new(self.0.0.lock().clone())), 0);
+            assert!(!is_outdated(&at_a_crash));
+        }
+
+        fn remove(&self) {}
+
+        fn spare_bytes(&self) -> usize {
+            self.0.spare_bytes()
+        }
+
+        fn n_lanes(&self) -> usize {
+            N_LANES
+        }
+
+        fn lane(&self, number: usize) -> Option<Arc<dyn TallyStore>> {
+            Some(Arc::new(Self(Memory(Arc::clone(&self.0.0), number))))
+        }
+    }
+
+    let tally = Tally::default();
+    tally.start(Arc::new(Checked(Memory::default())), SessionId::new(1), BootId::new(1));
+    let stamp = || (0..200).for_each(|_| tally.stamp());
+    std::thread::scope(|scope| (0..3).for_each(|_| _ = scope.spawn(stamp)));
+}
+
+#[test]
+fn a_thread_leaves_a_lane_that_another_is_writing() {
+    let store = Memory::default();
+    let tally = started(&store, 1);
+    let written_lane = || {
+        let before = store.0.lock().clone();
+        tally.update([account(1, 1)].into_iter());
+        (0..N_LANES).find(|lane| store.0.lock()[*lane] != before[*lane]).unwrap()
+    };
+    let first = written_lane();
+    let busy = tally.lanes.get().unwrap()[first].lock();
+    let second = written_lane();
+    drop(busy);
+    assert_eq!((second, written_lane()), ((first + 1) % N_LANES, second));
 }
 
 #[test]
@@ -92,6 +153,26 @@ fn a_reservation_is_in_the_tally_when_its_update_returns_whatever_other_threads_
 }
 
 proptest! {
+    /// A step of `None` is a stamp, and any other is a write to that lane.
+    #[test]
+    fn an_old_copy_of_one_lane_is_noticed_if_a_stamp_has_followed(
+        [before, after] in prop::array::uniform2(prop::collection::vec(prop::option::weighted(0.8, 0..N_LANES), 0..12)),
+        copied in 0..N_LANES,
+    ) {
+        let store = Memory::default();
+        let tally = started(&store, 1);
+        let take = |step: &Option<usize>| match step {
+            Some(lane) => tally.update_in(*lane, [account(1, 1)].into_iter()),
+            None => tally.stamp(),
+        };
+        before.iter().for_each(take);
+        let copy = store.0.lock()[copied].clone();
+        after.iter().for_each(take);
+        prop_assert!(!is_outdated(&store));
+        store.0.lock()[copied] = copy;
+        prop_assert_eq!(is_outdated(&store), after.contains(&None));
+    }
+
     #[test]
     fn an_accounts_last_totals_count_in_whichever_lane_they_are(
         writes in prop::collection::vec((0..N_LANES, 0..3_u64, 0..4_u64), 1..60),

@@ -71,6 +71,13 @@ impl Wallet {
         self.shared.tally.start(store, self.session(), boot);
     }
 
+    /// Stamps the tally's lanes, so that an older copy of one is noticed. Call it before the journal or the
+    /// ledger is told of spending. It is unstable.
+    #[doc(hidden)]
+    pub fn stamp_tally(&self) {
+        self.shared.tally.stamp();
+    }
+
     /// Deletes the session's tally, so that the store is free for the next session.
     pub fn discard_tally(&self) {
         self.shared.tally.discard();
