@@ -160,8 +160,12 @@ class AllowanceModel(Model):
         del self.defaults[kind, scope]
 
     def set_own_limit(self, subject, limit):
-        need(subject in dict(self.members()))
+        need(subject in dict(self.members()) and subject not in self.budgets)
         self.own_limits[subject] = limit
+
+    def add_budget(self, subject, limit, is_spent):
+        need(subject not in self.own_limits)
+        super().add_budget(subject, limit, is_spent)
 
     def drop_own_limit(self, subject):
         need(subject in self.own_limits and subject in dict(self.members()))

@@ -256,8 +256,14 @@ class Model:
         principal = self.authorize(actor, ("org_admin", "team_admin"), *places)
         return RANKS[principal.role if principal else ADMIN]
 
+    def authorize_change(self, actor, tenant, *new_parents):
+        """No scoped role changes its own user. Returns the actor's rank."""
+        rank = self.authorize_tenants(actor, tenant.parent, *new_parents)
+        refuse_unless(actor == ADMIN or self.principals[actor].owner is not tenant, FORBIDDEN)
+        return rank
+
     def authorize_removal(self, actor, tenant):
-        refuse_unless(self.authorize_tenants(actor, tenant.parent) >= (tenant.disabled_by or 0), FORBIDDEN)
+        refuse_unless(self.authorize_change(actor, tenant) >= (tenant.disabled_by or 0), FORBIDDEN)
         refuse_unless(actor == ADMIN or tenant.subject not in self.accounts, FORBIDDEN)
 
     def end(self, principal):
@@ -399,7 +405,7 @@ class Model:
     def move(self, actor, subject, parent):
         tenant, parent = self.tenant(subject), self.tenant(parent)
         need(tenant.parent is not parent)
-        rank = self.authorize_tenants(actor, tenant.parent, parent)
+        rank = self.authorize_change(actor, tenant, parent)
         refuse_unless(rank >= (tenant.parent.disabled_by or 0), FORBIDDEN)
         if actor != ADMIN and tenant.parent.tools is not None and not parent.place.has_tools():
             refuse_unless(
@@ -418,12 +424,12 @@ class Model:
     def disable(self, actor, subject):
         tenant = self.tenant(subject)
         need(not tenant.disabled_by)
-        tenant.disabled_by = self.authorize_tenants(actor, tenant.parent)
+        tenant.disabled_by = self.authorize_change(actor, tenant)
 
     def enable(self, actor, subject):
         tenant = self.tenant(subject)
         need(tenant.disabled_by)
-        refuse_unless(self.authorize_tenants(actor, tenant.parent) >= tenant.disabled_by, FORBIDDEN)
+        refuse_unless(self.authorize_change(actor, tenant) >= tenant.disabled_by, FORBIDDEN)
         tenant.disabled_by = None
 
     def allow(self, subject, routes):
