@@ -50,6 +50,10 @@ def outcome(client, script, url, family, fields):
     return {408: "timeout", 504: "timeout"}.get(status, min(status, 500)), script.attempts[prompt]
 
 
+def without_repeats(attempts):
+    return [it for at, it in enumerate(attempts) if it not in attempts[:at]]
+
+
 def without_named_differences(outcome, family, fields, report):
     """Removes from an outcome what the import's report says may differ."""
     status, attempts = outcome
@@ -58,11 +62,11 @@ def without_named_differences(outcome, family, fields, report):
         status, attempts = None, attempts[: ends[0]]
     tiers = [tier for tier, _ in attempts]
     is_rate_limited, is_too_long = (any(tier.endswith(end) for tier in tiers) for end in ("429", "long"))
-    if is_too_long and re.search(f"{family}.* does not use those of its fallback", report):
-        return attempts[: [tier.endswith("long") for tier in tiers].index(True) + 1]
     if is_rate_limited and "repeat a 429" in report or "alias" in fields["model"] and "deployment once" in report:
-        attempts = [it for at, it in enumerate(attempts) if it not in attempts[:at]]
+        attempts = without_repeats(attempts)
     rejections = [at + 1 for at, (tier, _) in enumerate(attempts) if tier.endswith("long")]
+    if rejections and re.search(f"{family}.* does not use those of its fallback", report):
+        return attempts[: rejections[0]]
     if len(rejections) > 1 and f"{fields['model']} goes on after a second rejection" in report:
         return attempts[: rejections[1]]
     if status != 200 and f"{fields['model']} may take its fallbacks in another order" in report:
@@ -102,12 +106,22 @@ def test_requests_reach_the_same_models_with_the_same_parameters(seed, tmp_path,
     def comparable(outcome, family):
         return without_named_differences(outcome, family, scenario.requests[family], imported.stderr)
 
+    def is_explained(theirs, ours, family):
+        (status, their_attempts), (_, our_attempts) = theirs, ours
+        leads_back = f"{scenario.requests[family]['model']} may take its fallbacks in another order" in imported.stderr
+        # LiteLLM's second visit of a deployment has succeeded, but a chain visits each once and so goes on.
+        is_back = len(their_attempts) > 2 and their_attempts[-1] == their_attempts[0] != their_attempts[-2]
+        if leads_back and status == 200 and is_back:
+            visited, attempted = without_repeats(their_attempts), without_repeats(our_attempts)
+            return attempted[: len(visited)] == visited
+        return comparable(theirs, family) == comparable(ours, family)
+
     different = {family: both for family, both in results.items() if both[0] != both[1]}
     print(f"seed {seed}: {len(results) - len(different)} of {len(results)} are the same")
     surprises = [
         f"{family} {scenario.requests[family]}\n  LiteLLM: {theirs}\n  Quorate: {ours}"
         for family, (theirs, ours) in different.items()
-        if comparable(theirs, family) != comparable(ours, family)
+        if not is_explained(theirs, ours, family)
     ]
     assert not surprises, "\n".join(surprises)
     assert sum(len(theirs[1]) > 1 for theirs, _ in results.values()) > FAMILIES // 4, "too few requests failed over"
