@@ -19,6 +19,7 @@ def count(exchange):
 
 
 @pytest.mark.parametrize("library", ["fastmcp", "openai"])
+@pytest.mark.timing
 def test_a_client_keeps_its_tools_beside_a_hang_a_restart_and_a_faulty_tool(cluster, library, tmp_path):
     def results():
         print(file=app.stdin, flush=True)

@@ -66,6 +66,7 @@ def test_the_checksums_and_the_sbom_describe_the_packages(dist):
     assert all(it["licenses"] for it in components.values())
 
 
+@pytest.mark.timeout(1_300)
 def test_the_training_traffic_of_the_packages_is_served(tmp_path):
     command = [sys.executable, "-B", BUILD.with_name("train.py"), binary("quorate", "QUORATE_BIN"), tmp_path]
     trained = subprocess.run(command, capture_output=True, text=True, timeout=1_200)
