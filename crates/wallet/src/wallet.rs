@@ -215,7 +215,7 @@ impl Wallet {
 
     fn forget_records_of(&self, account: &Account) {
         let (budget, window) = (account.budget(), account.window().id);
-        self.forgettable.push(Forgettable { budget, window, is_in_journal: account.is_in_journal() });
+        self.forgettable.push(Forgettable { budget, window, is_in_journal: account.set_forgotten() });
     }
 
     /// Drops the accounts of deleted budgets in one shard. No request may ever name them again, so nothing

@@ -99,6 +99,8 @@ struct Balances {
     /// The overrun in the journal once any pending write completes.
     marked_overrun: Amount,
     is_in_journal: bool,
+    /// Whether the wallet has let the journal drop its watermark.
+    is_forgotten: bool,
     /// The state of the recall, in central mode.
     recall: Option<Recall>,
     reported: Statement,

@@ -87,6 +87,10 @@ impl Wallet {
     pub fn journalled(&self, marks: &JournalBatch, now: MonoTime) {
         for mark in &marks.lines {
             mark.account.journalled(mark, now);
+            if mark.account.is_forgotten() {
+                // The write was queued before the account was dropped, and has brought its record back.
+                self.forget_records_of(&mark.account);
+            }
         }
         self.time_journalled(marks.begun.upto, marks.begins);
     }
@@ -105,8 +109,8 @@ impl Wallet {
     }
 
     /// Returns the ended or evicted windows that are fully reported, or whose budget is deleted. The journal may
-    /// drop them, before its next write. Each is returned once. One that was in use when its budget was
-    /// deleted is returned again afterwards.
+    /// drop them, before its next write. Each is returned once. One that was written again, or was in use when
+    /// its budget was deleted, is returned again afterwards.
     #[must_use]
     pub fn settled_windows(&self) -> Vec<(BudgetId, WindowId)> {
         let (mut windows, mut journalled) = (Vec::new(), Vec::new());

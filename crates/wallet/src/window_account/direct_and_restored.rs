@@ -52,9 +52,15 @@ impl Account {
         self.shared.tally.update(std::iter::once_with(|| self.tally_line()));
     }
 
-    /// Returns whether the journal may have a record of this window.
-    pub(crate) fn is_in_journal(&self) -> bool {
-        self.balances.lock().is_in_journal
+    /// Records that the journal may drop its record of this window, and returns whether it may have one.
+    pub(crate) fn set_forgotten(&self) -> bool {
+        let mut balances = self.balances.lock();
+        balances.is_forgotten = true;
+        balances.is_in_journal
+    }
+
+    pub(crate) fn is_forgotten(&self) -> bool {
+        self.balances.lock().is_forgotten
     }
 
     pub(crate) fn set_in_journal(&self) {
