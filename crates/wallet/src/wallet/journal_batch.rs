@@ -125,6 +125,8 @@ impl Wallet {
                 }
             }
         }
+        // A finished account may yet turn out to hold a lost grant. Without its line, the tally would look outdated.
+        windows.retain(|key| !self.finished.lock().contains_key(key));
         self.shared.tally.forget(&windows);
         journalled
     }

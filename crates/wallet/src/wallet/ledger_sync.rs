@@ -112,7 +112,8 @@ impl Wallet {
         let is_gone = |key: &Key, account: &mut Arc<Account>| {
             !session.holds.contains(key) && account.window().has_ended_at(ledger.time())
         };
-        self.finished.lock().extract_if(part, is_gone).for_each(drop);
+        let gone: Vec<_> = self.finished.lock().extract_if(part, is_gone).map(|(key, _)| key).collect();
+        self.shared.tally.forget(&gone);
         let awaited = self.queue.lock().budgets();
         for (budget, window) in session.holds.range(part) {
             let Some(found) = ledger.budget(*budget) else { continue };
