@@ -5,7 +5,7 @@
 //! the session's spending as safely as the journal's watermarks do (G1), and leaves only the requests in
 //! flight unproven (G4).
 //!
-//! Each thread writes to a *lane* of its own, so that no request waits for another's system call. A lane is a header
+//! Each thread writes to a *lane* of its own, so that a request seldom waits for another's system call. A lane is a header
 //! and then lines, all of five little-endian `u64`. Each write has a serial number, and an account's line with the
 //! highest one counts. Version 1 had one lane, and neither its header nor its lines had a fifth number.
 //!

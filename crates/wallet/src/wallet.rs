@@ -95,7 +95,7 @@ pub struct Wallet {
     reserves: Mutex<BTreeMap<BudgetId, Span>>,
 }
 
-/// An account whose records the tally and the journal may drop.
+/// An account whose records the journal may drop. The tally may too, unless the account is in `finished`.
 #[derive(Debug)]
 struct Forgettable {
     budget: BudgetId,

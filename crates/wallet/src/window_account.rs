@@ -99,7 +99,7 @@ struct Balances {
     /// The overrun in the journal once any pending write completes.
     marked_overrun: Amount,
     is_in_journal: bool,
-    /// Whether the wallet has let the journal drop its watermark.
+    /// Whether the wallet has ever let the journal drop its watermark, even if the account was restored since.
     is_forgotten: bool,
     /// The state of the recall, in central mode.
     recall: Option<Recall>,

@@ -7,6 +7,7 @@ mod grant_requests;
 mod prefetch_grants;
 mod report_spend_and_return_idle_grants;
 
+use super::Forgettable;
 use crate::ledger_sync_state::SyncState;
 use crate::window_account::ViewChange;
 use crate::{Account, Statement, Wallet};
@@ -112,8 +113,10 @@ impl Wallet {
         let is_gone = |key: &Key, account: &mut Arc<Account>| {
             !session.holds.contains(key) && account.window().has_ended_at(ledger.time())
         };
-        let gone: Vec<_> = self.finished.lock().extract_if(part, is_gone).map(|(key, _)| key).collect();
-        self.shared.tally.forget(&gone);
+        // The journal writer drops their lines, so that the replica's lock is not held while a lane is written.
+        self.finished.lock().extract_if(part, is_gone).for_each(|((budget, window), _)| {
+            self.forgettable.push(Forgettable { budget, window, is_in_journal: false });
+        });
         let awaited = self.queue.lock().budgets();
         for (budget, window) in session.holds.range(part) {
             let Some(found) = ledger.budget(*budget) else { continue };
