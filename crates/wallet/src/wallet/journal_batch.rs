@@ -5,7 +5,7 @@ use crate::reservation::Excess;
 use crate::{Account, Overrun, TallyStore, Wallet, WatermarkWrite};
 use quorate_domain::{Amount, BootId, BudgetId, MonoTime, WindowId};
 use quorate_ledger::{TimeMark, Watermark};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -113,7 +113,7 @@ impl Wallet {
     /// its budget was deleted, is returned again afterwards.
     #[must_use]
     pub fn settled_windows(&self) -> Vec<(BudgetId, WindowId)> {
-        let (mut windows, mut journalled) = (Vec::new(), Vec::new());
+        let (mut windows, mut journalled) = (Vec::new(), BTreeSet::new());
         while let Some(Forgettable { budget, window, is_in_journal }) = self.forgettable.pop() {
             match self.account_of(budget, window) {
                 // The account was restored, and its records may already cover new spending (I2).
@@ -128,7 +128,7 @@ impl Wallet {
         // A finished account may yet turn out to hold a lost grant. Without its line, the tally would look outdated.
         windows.retain(|key| !self.finished.lock().contains_key(key));
         self.shared.tally.forget(&windows);
-        journalled
+        journalled.into_iter().collect()
     }
 
     /// Returns whether [`Wallet::settled_windows`] has records to drop.
