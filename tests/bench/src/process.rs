@@ -97,6 +97,11 @@ pub(crate) fn memory_mib(root: u32, field: &str) -> f64 {
     tree(root).into_iter().filter_map(kib).sum::<f64>() / 1_024.0
 }
 
+/// Returns the resident memory without the pages of the program, which the kernel may drop at any time.
+pub(crate) fn anonymous_mib(root: u32) -> f64 {
+    memory_mib(root, "RssAnon")
+}
+
 /// Sets a process's `VmHWM` back to its resident memory.
 pub(crate) fn reset_peak_memory(id: u32) -> Result<()> {
     fs::write(format!("/proc/{id}/clear_refs"), "5").context("cannot reset the peak memory")

@@ -6,7 +6,7 @@ use crate::clock;
 use crate::goals::{Figure, MEMORY_SPREAD_MAX};
 use crate::http::Connection;
 use crate::load::timed;
-use crate::process::memory_mib;
+use crate::process::anonymous_mib;
 use crate::quorate::{self, Cluster, Launch};
 use crate::statistics::late_spread;
 use crate::workloads::SMALL;
@@ -186,8 +186,7 @@ impl Node {
         }
     }
 
-    /// Leaves out the pages of the program, which the kernel may drop at any time.
     fn anonymous_mib(&self) -> f64 {
-        memory_mib(self.cluster.target.process.id(), "RssAnon")
+        anonymous_mib(self.cluster.target.process.id())
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::goals::{Goals, MEMORY_SPREAD_MAX};
 use crate::plot;
+use crate::process::anonymous_mib;
 use crate::startup::resident_mib;
 use crate::statistics::{late_spread, median, peak};
 use crate::three_nodes::{ThreeNodes, Work};
@@ -10,8 +11,15 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
-const OF_EACH_NODE: [&str; 6] =
-    ["resident MiB", "file descriptors", "Raft MiB", "journal MiB", "records MiB", "totals MiB"];
+const OF_EACH_NODE: [&str; 7] = [
+    "anonymous MiB",
+    "file descriptors",
+    "Raft MiB",
+    "journal MiB",
+    "records MiB",
+    "totals MiB",
+    "resident MiB",
+];
 const OF_THE_CLUSTER: [&str; 3] =
     ["log entries per request", "kB written per request and node", "CPU ms per request"];
 
@@ -28,8 +36,8 @@ impl History {
             let (id, disk) = (target.process.id(), |name| disk_mib(&cluster.data_dir(node).join(name)));
             let descriptors = fs::read_dir(format!("/proc/{id}/fd"))?.count() as f64;
             let (raft, totals) = (disk("raft") + disk("snapshots"), disk("records/spend"));
-            let values =
-                [resident_mib(id)?, descriptors, raft, disk("journal"), disk("records") - totals, totals];
+            let (journal, records) = (disk("journal"), disk("records") - totals);
+            let values = [anonymous_mib(id), descriptors, raft, journal, records, totals, resident_mib(id)?];
             self.nodes.iter_mut().zip(values).for_each(|(series, value)| series[node].push(value));
         }
         Ok(())
@@ -57,7 +65,7 @@ impl History {
         let mut is_steady = true;
         for (what, limit, of_nodes) in [
             (
-                "memory in the second half: highest mean against lowest",
+                "anonymous memory in the second half: highest mean against lowest",
                 MEMORY_SPREAD_MAX,
                 memory.map(late_spread),
             ),
