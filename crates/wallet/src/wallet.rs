@@ -250,9 +250,7 @@ impl Wallet {
     pub(crate) fn set_open_window(&self, budget: BudgetId, window: WindowId) {
         self.roll_window(budget);
         self.skip_next(budget, window);
-        if self.account(budget).is_some_and(|account| account.window().id != window) {
-            self.retire(budget);
-        }
+        self.retire_from(budget, |open| open.take_if(|account| account.window().id != window));
     }
 
     /// Returns all unused grants, because the node is about to leave.
@@ -292,12 +290,15 @@ impl Wallet {
     /// its requests are assumed to have, unless the previous account knows better.
     pub(crate) fn open(&self, budget: BudgetId, window: Window, usual: Option<Amount>) -> Arc<Account> {
         let usual = self.account(budget).map(|earlier| earlier.usual.get()).or(usual);
-        self.retire(budget);
         self.skip_next(budget, window.id);
         let account = Arc::new(Account::new(budget, window, &self.shared));
         usual.inspect(|usual| account.usual.set(*usual));
         account.set_waiting(self.queue.lock().count_at(budget));
-        self.shard(budget).write().entry(budget).or_default().open = Some(Arc::clone(&account));
+        self.retire_from(budget, |open| match open {
+            // Another thread has rolled the window since the caller looked.
+            Some(later) if window.has_ended_at(later.window().id.start()) => Some(Arc::clone(&account)),
+            Some(_) | None => open.replace(Arc::clone(&account)),
+        });
         account
     }
 
@@ -310,8 +311,10 @@ impl Wallet {
     /// Returns the open, next or retired account of a window. A window must never get a second account, which
     /// would spend the same grant again (I2).
     pub(crate) fn account_of(&self, budget: BudgetId, window: WindowId) -> Option<Arc<Account>> {
-        let is_match = |account: &Arc<Account>| account.budget() == budget && account.window().id == window;
-        let in_slot = self.account(budget).filter(is_match).or_else(|| self.next(budget).filter(is_match));
+        // Both are read under one lock, because a roll between two reads would hide the next account.
+        let in_slot = self.shard(budget).read().get(&budget).and_then(|slot| {
+            slot.open.iter().chain(&slot.next).find(|account| account.window().id == window).cloned()
+        });
         in_slot.or_else(|| self.retired.lock().get(&(budget, window)).cloned())
     }
 
@@ -334,9 +337,15 @@ impl Wallet {
         })
     }
 
-    fn retire(&self, budget: BudgetId) {
+    /// Retires the account that `choose` returns. It sees and changes a budget's open account under the shard's
+    /// lock, because any thread may roll the window.
+    fn retire_from(
+        &self,
+        budget: BudgetId,
+        choose: impl FnOnce(&mut Option<Arc<Account>>) -> Option<Arc<Account>>,
+    ) {
         let mut shard = self.shard(budget).write();
-        let Some(account) = shard.get_mut(&budget).and_then(|slot| slot.open.take()) else { return };
+        let Some(account) = choose(&mut shard.entry(budget).or_default().open) else { return };
         // Retire it under the shard's lock, so that a lookup always finds it.
         self.add_retired(&account);
         drop(shard);

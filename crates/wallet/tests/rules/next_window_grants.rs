@@ -4,7 +4,9 @@
 use super::wallet_fixture::*;
 use quorate_domain::{Amount, BootId, MonoTime, NodeId, Period, WindowId};
 use quorate_ledger::*;
-use quorate_wallet::{JournalBatch, ReserveError};
+use quorate_wallet::{JournalBatch, ReserveError, SyncMessage};
+use std::thread;
+use std::time::Duration;
 
 const MINUTE: u64 = 60_000;
 /// A time by which every budget's next window is requested. That happens 5 to 25 seconds before the open one
@@ -232,4 +234,52 @@ fn a_response_opens_a_window_for_the_journal_even_if_the_replica_is_behind() {
         cluster.wallet.apply_response(&behind, &message, &answers, (now, now));
     }
     assert_eq!(cluster.wallet.marks(now).begun.upto, NEXT.start());
+}
+
+/// Applies a response over and over while the journal writer rolls the window, each time at another moment.
+fn assert_one_open_account_after_races(respond: impl Fn() -> (Cluster, SyncMessage, Vec<Answer>)) {
+    for micros in 0..200 {
+        let (cluster, message, answers) = respond();
+        let (wallet, now) = (&cluster.wallet, at(MINUTE));
+        // The journal writer rolls the windows of queued requests.
+        cluster.queue(&[TEAM], 10, now);
+        let marks = wallet.marks(now);
+        thread::scope(|scope| {
+            let journal_writer = scope.spawn(|| {
+                thread::sleep(Duration::from_micros(micros));
+                wallet.journalled(&marks, now);
+            });
+            while !journal_writer.is_finished() {
+                wallet.apply_response(&cluster.ledger, &message, &answers, (at(SOON), now));
+            }
+        });
+        assert_eq!(wallet.account(TEAM.budget).map(|open| open.window().id), Some(NEXT));
+        assert_eq!(wallet.accounts().iter().filter(|it| it.window().id == NEXT).count(), 1);
+    }
+}
+
+#[test]
+fn an_advance_grant_that_is_seen_again_while_its_window_rolls_opens_no_second_account() {
+    assert_one_open_account_after_races(|| {
+        let mut cluster = in_use();
+        let soon = pass_to(&mut cluster, 1, SOON);
+        let message = cluster.wallet.next_sync(&cluster.ledger, true, soon).unwrap();
+        let answers = cluster.deliver(&message);
+        cluster.wallet.apply_response(&cluster.ledger, &message, &answers, (soon, soon));
+        log_reaches_next(&mut cluster);
+        (cluster, message, answers)
+    });
+}
+
+#[test]
+fn news_of_a_windows_end_does_not_retire_the_account_that_has_just_rolled_in() {
+    assert_one_open_account_after_races(|| {
+        let mut cluster = granted_ahead();
+        cluster.queue(&[TEAM], 900, at(SOON));
+        let message = cluster.wallet.next_sync(&cluster.ledger, true, at(SOON)).unwrap();
+        log_reaches_next(&mut cluster);
+        let answers = cluster.deliver(&message);
+        assert!(matches!(answers[..], [Answer::WindowOver { .. }]));
+        (cluster, message, answers)
+    });
 }
