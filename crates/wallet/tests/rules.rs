@@ -20,6 +20,7 @@ mod request_denials;
 mod spending_during_grant_recall;
 mod spending_without_quorum;
 mod sync_messages;
+mod tally_size;
 pub(crate) mod wallet_fixture;
 
 use super::HAS_DIRECT_GRANTS;
