@@ -110,9 +110,8 @@ impl World {
         let (Some(marks), Some(wallet)) = (node.writing.take(), node.wallet.clone()) else { return };
         self.journals_written += 1;
         node.disk.write(marks.begun, &marks.written());
-        let over = wallet.settled_windows();
-        node.disk.forget(wallet.session(), &over);
         wallet.journalled(&marks, self.mono(index));
+        self.nodes[index].disk.forget(wallet.session(), &wallet.settled_windows());
         self.finish_durable_overruns(index);
         self.run_worker(index);
     }
