@@ -22,9 +22,10 @@ SAMPLES = 200
 # Lets a gateway finish the work that follows a response.
 PAUSE_S = 0.02
 STREAM = Script(300, limit=1_000, step_s=0.02)
-# A short trial finds how many streams take this share of a core. With few, a fast gateway's CPU time is mostly noise.
+# Streams are added until they take about this share of a core. With few, a fast gateway's CPU time is mostly noise.
 LOAD = 0.3
-TRIAL_TOKENS = 100
+LOAD_TOLERANCE = 0.8
+WARM_UP_TOKENS = 100
 STREAMS_MIN, STREAMS_MAX = 16, 200
 STREAMS_START_WITHIN_S = 1
 SETTLED_AFTER_S = 1
@@ -74,6 +75,13 @@ async def streams(
     return judge.streams_per_core(answers, cpu_s - idle_cores * wall_s), judge.failed(answers)
 
 
+def next_count(count: int, per_core: float) -> int | None:
+    """Returns how many streams to run next, or `None` if `count` were enough."""
+    # A negative figure means that the streams took less than the idle use varies.
+    wanted = STREAMS_MAX if per_core < 0 else min(round(LOAD * per_core), STREAMS_MAX)
+    return wanted if count < LOAD_TOLERANCE * wanted else None
+
+
 async def measure(gateway: Gateway, provider: Provider) -> AsyncIterator[Cell]:
     port = next(member.port for member in reversed(await gateway.members()) if member.port)
     await asyncio.sleep(SETTLED_AFTER_S)
@@ -88,10 +96,13 @@ async def measure(gateway: Gateway, provider: Provider) -> AsyncIterator[Cell]:
         for name, share in {"median": 0.5, "p99": 0.99}.items():
             yield Cell(case, f"Added latency, {name}, ms", f"{1e3 * judge.added_seconds(through, direct, share):.1f}")
         client, stream = Client(provider, [port]), replace(STREAM, api=api)
-        # The trial counts idle use too, so that its result is always positive.
-        trial, _ = await streams(client, key, replace(stream, tokens=TRIAL_TOKENS), STREAMS_MIN, gateway.pids, 0)
-        count = max(STREAMS_MIN, min(round(LOAD * trial), STREAMS_MAX))
-        per_core, failed = await streams(client, key, stream, count, gateway.pids, idle_cores)
+        await streams(client, key, replace(stream, tokens=WARM_UP_TOKENS), STREAMS_MIN, gateway.pids, 0)
+        count = STREAMS_MIN
+        while True:
+            per_core, failed = await streams(client, key, stream, count, gateway.pids, idle_cores)
+            if (more := next_count(count, per_core)) is None:
+                break
+            count = more
         yield Cell(case, "Streams per core", f"{per_core:.0f}" + (f" ({failed} failed)" if failed else ""))
-        yield Cell(case, "Streams that ran", str(count))
+        yield Cell(case, "Streams in that measurement", str(count))
     yield Cell("No traffic", "CPU, % of a core", f"{100 * idle_cores:.1f}")

@@ -7,7 +7,7 @@ from decimal import Decimal
 
 import pytest
 
-from compare import judge
+from compare import judge, speed
 from compare.answers import Answer, Api, Script, usd
 from compare.client import Client
 from compare.connection import Key
@@ -94,3 +94,11 @@ def test_the_provider_stops_billing_when_its_connection_closes():
         return endless
 
     assert usd(100, 0) < asyncio.run(stop()).bill < usd(100, 100_000)
+
+
+@pytest.mark.parametrize(
+    ("count", "per_core", "more"),
+    [(16, 17, None), (16, 463, 139), (139, 500, None), (16, 2_700, 200), (200, 2_700, None), (16, -900, 200)],
+)
+def test_streams_are_added_until_they_take_a_measurable_share_of_a_core(count, per_core, more):
+    assert speed.next_count(count, per_core) == more
