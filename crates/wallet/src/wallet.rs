@@ -246,11 +246,11 @@ impl Wallet {
         gone.len() == FORGOTTEN_MAX
     }
 
-    /// Records that `window` is the budget's open window, and retires an open account for any other.
+    /// Records that `window` is the budget's open window, and retires an open account for an earlier one.
     pub(crate) fn set_open_window(&self, budget: BudgetId, window: WindowId) {
         self.roll_window(budget);
         self.skip_next(budget, window);
-        self.retire_from(budget, |open| open.take_if(|account| account.window().id != window));
+        self.retire_from(budget, |open| open.take_if(|account| account.window().id < window));
     }
 
     /// Returns all unused grants, because the node is about to leave.
@@ -373,12 +373,15 @@ impl Wallet {
 
     pub(crate) fn collect_activated(&self) {
         while let Some(account) = self.activated.pop() {
-            if self.is_current(&account) {
-                self.active.lock().insert(account.budget(), account);
-            } else {
+            if !self.is_current(&account) {
                 // It may become the open account later, and is activated again then.
                 account.deactivate();
+                // A roll since the check has found it still active, and so has not passed it on.
+                if !(self.is_current(&account) && account.activate()) {
+                    continue;
+                }
             }
+            self.active.lock().insert(account.budget(), account);
         }
     }
 

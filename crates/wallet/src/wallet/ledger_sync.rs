@@ -136,7 +136,9 @@ impl Wallet {
             }
             let known = account.or_else(finished).map(|account| account.granted());
             if view.granted > known.unwrap_or_default() {
-                if found.next().is_some_and(|next| next.window().id == *window) {
+                // The replica may be whole windows behind the responses.
+                let is_past = self.account(*budget).is_some_and(|open| open.window().id > *window);
+                if !is_past && found.next().is_some_and(|next| next.window().id == *window) {
                     self.apply_advance_grant(*budget, &view, now);
                 } else {
                     let stored = found.current().window();

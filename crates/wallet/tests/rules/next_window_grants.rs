@@ -283,3 +283,42 @@ fn news_of_a_windows_end_does_not_retire_the_account_that_has_just_rolled_in() {
         (cluster, message, answers)
     });
 }
+
+/// Lets the wallet open the third minute, whose id it returns.
+fn opens_third(cluster: &mut Cluster, from: u64) -> WindowId {
+    let now = pass_to(cluster, from, 2 * MINUTE);
+    cluster.run(&[TEAM], 10, now).cancel();
+    let third = cluster.account(TEAM).window().id;
+    assert!(third > NEXT);
+    third
+}
+
+#[test]
+fn late_news_of_a_windows_end_does_not_retire_the_account_of_a_later_one() {
+    let mut cluster = in_use();
+    let id = cluster.queue(&[TEAM], 900, at(1));
+    let message = cluster.wallet.next_sync(&cluster.ledger, true, at(1)).unwrap();
+    cluster.wallet.leave(id);
+    pass_to(&mut cluster, 1, MINUTE);
+    let answers = cluster.deliver(&message);
+    assert!(matches!(answers[..], [Answer::WindowOver { current, .. }] if current.id == NEXT));
+    let third = opens_third(&mut cluster, MINUTE);
+    cluster.wallet.apply_response(&cluster.ledger, &message, &answers, (at(1), at(2 * MINUTE)));
+    assert_eq!(cluster.wallet.account(TEAM.budget).map(|open| open.window().id), Some(third));
+}
+
+#[test]
+fn a_lost_advance_grant_in_an_old_replica_does_not_replace_the_account_of_a_later_window() {
+    let mut cluster = in_use();
+    let soon = pass_to(&mut cluster, 1, SOON);
+    let message = cluster.wallet.next_sync(&cluster.ledger, true, soon).unwrap();
+    cluster.deliver(&message);
+    cluster.wallet.sync_failed(&message);
+    let replica = cluster.ledger.clone();
+    let third = opens_third(&mut cluster, SOON);
+    for now in [at(2 * MINUTE), at(2 * MINUTE + 1)] {
+        cluster.wallet.follow(&replica, now);
+        flush(&cluster.wallet, now);
+    }
+    assert_eq!(cluster.account(TEAM).window().id, third);
+}
