@@ -6,6 +6,7 @@ import random
 import re
 import subprocess
 import sys
+import tomllib
 from pathlib import Path
 
 import pytest
@@ -140,3 +141,16 @@ def test_the_real_parts_exist_and_all_but_the_fuzzers_depend_on_the_ledger():
     assert [path for part in PARTS for path in part.paths if not (ROOT / path).exists()] == []
     unaffected = [part.name for part in PARTS if "crates/ledger/src/ledger.rs" not in inputs(part, ROOT)]
     assert unaffected == ["fuzz", "fuzz-scanner"]
+
+
+def test_the_fuzzers_lock_file_is_current():
+    """Cargo would update it during the campaign, which discards the results of parts whose files change."""
+    locked = tomllib.loads((ROOT / "crates/dialect/fuzz/Cargo.lock").read_text())["package"]
+    workspace = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]
+    ours = [package for package in locked if package["name"] in workspace["dependencies"] and "source" not in package]
+    assert ours
+    for package in ours:
+        manifest = ROOT / workspace["dependencies"][package["name"]]["path"] / "Cargo.toml"
+        names = {entry.split()[0] for entry in package["dependencies"]}
+        assert names == set(tomllib.loads(manifest.read_text())["dependencies"]), package["name"]
+        assert package["version"] == workspace["package"]["version"]
