@@ -23,6 +23,10 @@ const SETTLING: Duration = Duration::from_secs(5);
 /// Stores that are still filling would look like a leak.
 const SMALL_STORES: &str =
     "[cache]\nbytes_max = 1048576\n[records]\nbytes_max = 2097152\nbody_bytes_max = 1048576\n";
+/// A node's memory of guardrail findings has no setting, and holds about 30,000. The steady load would take two hours
+/// to fill it.
+const FINDINGS_PER_NODE: u32 = 45_000;
+const MASKED_SENDER: &str = "ann.miller@fastmail.com";
 
 /// Runs the soak. The `canned` provider receives the exported records.
 pub(crate) async fn run(plan: &Plan, minutes: u32, provider: SocketAddr, canned: SocketAddr) -> Result<()> {
@@ -43,9 +47,11 @@ pub(crate) async fn run(plan: &Plan, minutes: u32, provider: SocketAddr, canned:
     end_users::create_template(&mut cluster.admin().await?, "minute").await?;
     tokio::time::sleep(SETTLING).await;
     println!("soak: the first node's data is in {}", cluster.data_dir(0).display());
+    let nodes = cluster.nodes.each_ref();
+    end_users::send(&nodes, 0..3 * FINDINGS_PER_NODE, masked_greeting, Pace::Saturated).await?.checked()?;
+    tokio::time::sleep(SETTLING).await;
 
-    let (nodes, count, before) =
-        (cluster.nodes.each_ref(), minutes * REQUESTS_PER_MINUTE, cluster.work().await?);
+    let (count, before) = (minutes * REQUESTS_PER_MINUTE, cluster.work().await?);
     let load = end_users::send(&nodes, 0..count, question, Pace::Steady);
     let (responses, history) = tokio::try_join!(load, watch(&cluster, minutes, plan.plots.as_deref()))?;
     let (each, mut goals) = (cluster.work().await?.per_request_since(before, count), Goals::default());
@@ -68,12 +74,22 @@ pub(crate) async fn run(plan: &Plan, minutes: u32, provider: SocketAddr, canned:
 
 /// Returns a request with a prompt of its own. Every second one is streamed, and every fifth is masked.
 fn question(key: &str, user: u32) -> Vec<u8> {
-    let sender = if user.is_multiple_of(5) { "ann.miller@fastmail.com" } else { "a customer" };
+    let sender = if user.is_multiple_of(5) { MASKED_SENDER } else { "a customer" };
     let message =
         json!({"role": "user", "content": format!("Question {user} from {sender}: {}", small_prompt())});
     let body =
         json!({"model": "bench", "messages": [message], "max_tokens": 100, "stream": user.is_multiple_of(2)});
     end_users::chat(key, &end_users::id(user), &body.to_string())
+}
+
+/// Returns a request of the busy end user, with a prompt of its own that is masked.
+fn masked_greeting(key: &str, number: u32) -> Vec<u8> {
+    let message = json!({"role": "user", "content": format!("Greeting {number} from {MASKED_SENDER}")});
+    end_users::chat(
+        key,
+        "busy",
+        &json!({"model": "bench", "messages": [message], "max_tokens": 100}).to_string(),
+    )
 }
 
 /// Samples the nodes. Prints a line and redraws the plot each minute, so that an interrupted run keeps both.
