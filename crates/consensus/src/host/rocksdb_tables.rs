@@ -2,6 +2,7 @@
 
 use super::RecordVisitor;
 use super::{Durability, Table, Tables, Write, wal_check};
+use crate::store::LOG;
 use crate::store_error::StoreError;
 use rocksdb::{
     BlockBasedOptions, Cache, ColumnFamily, DB, DBCompressionType, DBRecoveryMode, Direction, IteratorMode,
@@ -11,8 +12,11 @@ use std::fs::File;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
-/// The size of a memtable. Appends are sequential, so a larger one would only take memory and slow down recovery.
-const MEMTABLE_BYTES: usize = 4 << 20;
+/// The size of the Raft log's memtable. Appends are sequential, so a larger one would only take memory and slow down
+/// recovery.
+const LOG_MEMTABLE_BYTES: usize = 4 << 20;
+/// The size of any other table's memtable. Those tables get few bytes, most of which a later write replaces or deletes.
+const MEMTABLE_BYTES: usize = 1 << 20;
 /// Above this size, RocksDB flushes the memtables that keep an old write-ahead log alive.
 const WAL_BYTES_MAX: u64 = 8 << 20;
 /// The number of RocksDB's own text logs to keep.
@@ -36,7 +40,7 @@ impl Rocks {
     pub(super) fn open(dir: &Path, tables: &[Table]) -> Result<Self, StoreError> {
         std::fs::create_dir_all(dir).map_err(|error| StoreError::from_io(dir, &error))?;
         wal_check::check(dir)?;
-        let names = tables.iter().map(|table| (table.0, options()));
+        let names = tables.iter().map(|table| (table.0, table_options(*table)));
         let raw = DB::open_cf_with_opts(&options(), dir, names)
             .map_err(|error| StoreError::from_rocksdb(dir, &error))?;
         Ok(Self { raw, dir: dir.to_owned(), _lock: None })
@@ -48,7 +52,7 @@ impl Rocks {
         wal_check::check(dir)?;
         let mut existing_only = options();
         existing_only.create_if_missing(false);
-        let names = tables.iter().map(|table| (table.0, options()));
+        let names = tables.iter().map(|table| (table.0, table_options(*table)));
         let raw = DB::open_cf_with_opts_for_read_only(&existing_only, dir, names, false)
             .map_err(|error| StoreError::from_rocksdb(dir, &error))?;
         Ok(Self { raw, dir: dir.to_owned(), _lock: lock })
@@ -115,6 +119,12 @@ impl Tables for Rocks {
     }
 }
 
+fn table_options(table: Table) -> Options {
+    let mut options = options();
+    options.set_write_buffer_size(if table == LOG { LOG_MEMTABLE_BYTES } else { MEMTABLE_BYTES });
+    options
+}
+
 fn options() -> Options {
     let mut options = Options::default();
     options.create_if_missing(true);
@@ -124,7 +134,6 @@ fn options() -> Options {
     options.set_wal_recovery_mode(DBRecoveryMode::TolerateCorruptedTailRecords);
     options.set_track_and_verify_wals_in_manifest(true);
     options.set_compression_type(DBCompressionType::None);
-    options.set_write_buffer_size(MEMTABLE_BYTES);
     options.set_max_total_wal_size(WAL_BYTES_MAX);
     options.set_max_background_jobs(2);
     options.set_keep_log_file_num(TEXT_LOGS_MAX);
