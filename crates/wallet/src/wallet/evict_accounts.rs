@@ -63,10 +63,13 @@ impl Wallet {
     }
 
     /// Restores a window's account if it was evicted. Returns `false` if the window must not be opened, because
-    /// the replica may have forgotten its totals.
+    /// its account is finished or the replica may have forgotten its totals.
     pub(super) fn restore_account(&self, ledger: &Ledger, budget: BudgetId, window: Window) -> bool {
-        if !self.has_direct_grants() || self.account_of(budget, window.id).is_some() {
+        if self.account_of(budget, window.id).is_some() {
             return true;
+        }
+        if !self.has_direct_grants() {
+            return !self.finished.lock().contains_key(&(budget, window.id));
         }
         self.observe_log_time(ledger.time());
         if ledger.has_ended(self.session()) || window.has_ended_at(self.log_time()) {

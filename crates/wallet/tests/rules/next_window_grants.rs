@@ -322,3 +322,31 @@ fn a_lost_advance_grant_in_an_old_replica_does_not_replace_the_account_of_a_late
     }
     assert_eq!(cluster.account(TEAM).window().id, third);
 }
+
+#[test]
+fn a_lost_grant_in_an_old_replica_does_not_reopen_a_finished_window() {
+    let mut cluster = in_use();
+    let (first, rest) = (cluster.account(TEAM), cluster.free(TEAM));
+    cluster.queue(&[TEAM], rest, at(1));
+    let _overrun = serve(&cluster.wallet, at(1)).remove(0).1.settle(&cost(rest));
+    let id = cluster.queue(&[TEAM], 10, at(1));
+    let message = cluster.wallet.next_sync(&cluster.ledger, true, at(1)).unwrap();
+    cluster.deliver(&message);
+    cluster.wallet.sync_failed(&message);
+    let replica = cluster.ledger.clone();
+    let message = cluster.wallet.next_sync(&replica, true, at(1)).unwrap();
+    cluster.wallet.leave(id);
+    let now = pass_to(&mut cluster, 1, MINUTE);
+    let answers = cluster.deliver(&message);
+    assert!(matches!(answers[..], [Answer::WindowOver { .. }]));
+    cluster.wallet.apply_response(&replica, &message, &answers, (at(1), now));
+    cluster.wallet.sync_failed(&cluster.wallet.next_sync(&replica, true, now).unwrap());
+    assert!(cluster.wallet.accounts().is_empty());
+
+    cluster.wallet.follow(&replica, now);
+    assert!(cluster.wallet.account(TEAM.budget).is_none());
+    assert_eq!(
+        first.granted(),
+        View::of(replica.budget(TEAM.budget).unwrap().current(), cluster.wallet.session()).granted
+    );
+}
