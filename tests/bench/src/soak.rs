@@ -26,6 +26,11 @@ const SMALL_STORES: &str =
 /// A node's memory of guardrail findings has no setting, and holds about 30,000. The steady load would take two hours
 /// to fill it.
 const FINDINGS_PER_NODE: u32 = 45_000;
+/// The counters that show that the record store and the guardrail are at work.
+const FEATURE_COUNTERS: [&str; 2] = [
+    "quorate_records_written_total",
+    r#"quorate_guardrail_results_total{guardrail="pii",stage="input",result="masked"}"#,
+];
 const MASKED_SENDER: &str = "ann.miller@fastmail.com";
 
 /// Runs the soak. The `canned` provider receives the exported records.
@@ -51,6 +56,7 @@ pub(crate) async fn run(plan: &Plan, minutes: u32, provider: SocketAddr, canned:
     end_users::send(&nodes, 0..3 * FINDINGS_PER_NODE, masked_greeting, Pace::Saturated).await?.checked()?;
     tokio::time::sleep(SETTLING).await;
 
+    let counted_before = feature_counters(&cluster).await?;
     let (count, before) = (minutes * REQUESTS_PER_MINUTE, cluster.work().await?);
     let load = end_users::send(&nodes, 0..count, question, Pace::Steady);
     let (responses, history) = tokio::try_join!(load, watch(&cluster, minutes, plan.plots.as_deref()))?;
@@ -63,7 +69,7 @@ pub(crate) async fn run(plan: &Plan, minutes: u32, provider: SocketAddr, canned:
     let checks = [
         responses.checked().map(drop),
         check_bill(&cluster, provider).await,
-        check_features(&cluster).await,
+        check_features(&cluster, &counted_before).await,
         steadiness,
     ];
     let failures: Vec<_> =
@@ -127,16 +133,20 @@ async fn check_bill(cluster: &ThreeNodes, provider: SocketAddr) -> Result<()> {
     Ok(())
 }
 
-/// Fails unless the cache, the guardrail, the record store and the exporter did their work on the first node.
-async fn check_features(cluster: &ThreeNodes) -> Result<()> {
-    let mut admin = cluster.admin().await?;
-    for series in [
-        "quorate_cache_entries",
-        "quorate_records_written_total",
-        r#"quorate_guardrail_results_total{guardrail="pii",stage="input",result="masked"}"#,
-    ] {
-        ensure!(admin.metric(series).await? > 0.0, "{series} is zero");
+async fn feature_counters(cluster: &ThreeNodes) -> Result<[f64; 2]> {
+    let (mut admin, [records, masked]) = (cluster.admin().await?, FEATURE_COUNTERS);
+    Ok([admin.metric(records).await?, admin.metric(masked).await?])
+}
+
+/// Fails unless the cache, the guardrail, the record store and the exporter did their work on the first node, after
+/// the warm-up too.
+async fn check_features(cluster: &ThreeNodes, before: &[f64; 2]) -> Result<()> {
+    let after = feature_counters(cluster).await?;
+    for ((series, before), after) in FEATURE_COUNTERS.iter().zip(before).zip(after) {
+        ensure!(after > *before, "{series} has not risen since the warm-up");
     }
+    let mut admin = cluster.admin().await?;
+    ensure!(admin.metric("quorate_cache_entries").await? > 0.0, "the cache is empty");
     let backlog = admin.metric(r#"quorate_export_backlog_records{exporter="soak"}"#).await?;
     ensure!(backlog == 0.0, "{backlog} records are not exported");
     Ok(())
