@@ -97,12 +97,14 @@ async def measure(gateway: Gateway, provider: Provider) -> AsyncIterator[Cell]:
             yield Cell(case, f"Added latency, {name}, ms", f"{1e3 * judge.added_seconds(through, direct, share):.1f}")
         client, stream = Client(provider, [port]), replace(STREAM, api=api)
         await streams(client, key, replace(stream, tokens=WARM_UP_TOKENS), STREAMS_MIN, gateway.pids, 0)
-        count = STREAMS_MIN
+        count, failed = STREAMS_MIN, 0
         while True:
-            per_core, failed = await streams(client, key, stream, count, gateway.pids, idle_cores)
+            per_core, newly_failed = await streams(client, key, stream, count, gateway.pids, idle_cores)
+            failed += newly_failed
             if (more := next_count(count, per_core)) is None:
                 break
             count = more
-        yield Cell(case, "Streams per core", f"{per_core:.0f}" + (f" ({failed} failed)" if failed else ""))
+        figure = f"{per_core:.0f}" if per_core >= 0 else "too little CPU to measure"
+        yield Cell(case, "Streams per core", figure + (f" ({failed} failed)" if failed else ""))
         yield Cell(case, "Streams in that measurement", str(count))
     yield Cell("No traffic", "CPU, % of a core", f"{100 * idle_cores:.1f}")
