@@ -8,6 +8,11 @@ use std::ops::ControlFlow;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Table(pub &'static str);
 
+impl Table {
+    /// The one table that gets many bytes, for which a database keeps a larger buffer.
+    pub(crate) const RAFT_LOG: Self = Self("log");
+}
+
 /// One change to a database.
 #[derive(Clone, Debug)]
 pub enum Write {

@@ -2,7 +2,6 @@
 
 use super::RecordVisitor;
 use super::{Durability, Table, Tables, Write, wal_check};
-use crate::store::LOG;
 use crate::store_error::StoreError;
 use rocksdb::{
     BlockBasedOptions, Cache, ColumnFamily, DB, DBCompressionType, DBRecoveryMode, Direction, IteratorMode,
@@ -121,7 +120,7 @@ impl Tables for Rocks {
 
 fn table_options(table: Table) -> Options {
     let mut options = options();
-    options.set_write_buffer_size(if table == LOG { LOG_MEMTABLE_BYTES } else { MEMTABLE_BYTES });
+    options.set_write_buffer_size(if table == Table::RAFT_LOG { LOG_MEMTABLE_BYTES } else { MEMTABLE_BYTES });
     options
 }
 

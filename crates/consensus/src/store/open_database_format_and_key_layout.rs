@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Entries of the log by index.
-pub(crate) const LOG: Table = Table("log");
+pub(crate) const LOG: Table = Table::RAFT_LOG;
 /// Single records: vote, committed, purged, format.
 pub(crate) const META: Table = Table("meta");
 
