@@ -26,12 +26,15 @@ impl Outages {
 
     /// Returns whether a request met an outage that was already long when the request failed.
     ///
-    /// A request has one deadline. After it has waited through one outage, the next gets only the rest.
-    pub(crate) fn excuses(&self, arrived: Duration, failed: Duration) -> bool {
+    /// A request has one deadline. After it has queued for a budget, for at most `budget_wait`, or waited through
+    /// one outage, the next outage gets only the rest.
+    pub(crate) fn excuses(&self, arrived: Duration, budget_wait: Duration, failed: Duration) -> bool {
         let mut met = self.0.iter().filter(|outage| arrived <= outage.end);
         let Some(first) = met.next() else { return false };
         let is_long = |outage: &Range<Duration>, from| outage.end.min(failed) > from + SHORT_MAX;
-        is_long(first, first.start) || met.any(|later| is_long(later, first.start.max(arrived)))
+        let queued = first.start.saturating_sub(arrived).min(budget_wait);
+        let start = first.start.saturating_sub(queued);
+        is_long(first, start) || met.any(|later| is_long(later, start.max(arrived)))
     }
 }
 
@@ -42,7 +45,7 @@ mod tests {
     fn excuses(faults: impl IntoIterator<Item = u64>, arrived: u64, failed: u64) -> bool {
         let mut outages = Outages::default();
         faults.into_iter().for_each(|at| outages.record(Duration::from_secs(at)));
-        outages.excuses(Duration::from_secs(arrived), Duration::from_secs(failed))
+        outages.excuses(Duration::from_secs(arrived), Duration::from_secs(2), Duration::from_secs(failed))
     }
 
     #[test]
@@ -57,6 +60,13 @@ mod tests {
     fn faults_add_up_unless_the_node_can_recover_between_them() {
         assert!(excuses((0..=4).chain(6..=10), 10, 10));
         assert!(!excuses((0..=4).chain(7..=10), 10, 10));
+    }
+
+    #[test]
+    fn the_wait_for_a_budget_shares_the_deadline() {
+        assert!(excuses(2..=12, 0, 10));
+        assert!(!excuses(2..=6, 0, 10), "the node recovered in time");
+        assert!(!excuses(5..=12, 0, 10), "the request was due before the outage began");
     }
 
     #[test]

@@ -35,9 +35,16 @@ impl World {
     }
 
     /// Checks that a request failed only on a node that is leaving, or in a long outage (L4).
-    pub(crate) fn check_failure(&self, alive: &LiveNode, number: usize, arrived: Duration, reason: &str) {
+    pub(crate) fn check_failure(
+        &self,
+        alive: &LiveNode,
+        number: usize,
+        (arrived, budget_wait): (Duration, Duration),
+        reason: &str,
+    ) {
         let (index, now) = (alive.process.node, self.at());
-        if !self.is_leaving(alive) && !self.machines[index].outages.lock().excuses(arrived, now) {
+        if !self.is_leaving(alive) && !self.machines[index].outages.lock().excuses(arrived, budget_wait, now)
+        {
             let (node, waited) = (index + 1, now.saturating_sub(arrived));
             self.violate("L4", format!("request {number} failed on node {node} after {waited:?}: {reason}"));
         }

@@ -97,7 +97,7 @@ impl World {
             && !is_revoked(alive, text)
             && !self.may_have_ended(alive, text)
         {
-            self.check_failure(alive, number, arrived, reason);
+            self.check_failure(alive, number, (arrived, Duration::from_millis(request.patience_ms)), reason);
         }
         if result == RequestResult::Refused && !request.is_job {
             self.check_refusal(alive, number, text);
