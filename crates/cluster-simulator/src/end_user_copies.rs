@@ -54,6 +54,11 @@ impl EndUserCopies {
         *self.stand_ins.entry((budget, end_user)).or_insert(next)
     }
 
+    /// Returns whether the overspend under an id is that of an end user with a copy or a stand-in.
+    pub(crate) fn is_end_user(&self, id: BudgetId) -> bool {
+        self.origins.contains_key(&id) || self.stand_ins.values().any(|it| *it == id)
+    }
+
     /// Returns the ids whose overspend may be charged to a budget.
     pub(crate) fn sources_of(&self, budget: BudgetId) -> Vec<BudgetId> {
         let Some(origin) = self.origins.get(&budget) else { return vec![budget] };

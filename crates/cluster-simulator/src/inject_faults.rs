@@ -198,7 +198,7 @@ impl World {
         if !self.is_healed() && ledger_generation.is_some_and(|ledger_generation| ledger_generation > copied)
         {
             self.crash(index, CrashKind::Killed);
-            self.checker.lock().lost.insert(node_id(index));
+            self.checker.lock().disk_restored(node_id(index));
             storage.restore_database(JOURNAL, copy);
             self.story.tell(|| format!("the journal of node {} is as it was at write {copied}", index + 1));
             self.boot(index);
@@ -219,7 +219,7 @@ impl World {
             return;
         }
         self.crash(index, CrashKind::Killed);
-        self.checker.lock().lost.insert(node_id(index));
+        self.checker.lock().disk_restored(node_id(index));
         let newer = self.machines[index].storage.swap_image(copy);
         self.state(index).newer_disk = Some(newer);
         self.story.tell(|| format!("node {} has an old copy of all its files", index + 1));

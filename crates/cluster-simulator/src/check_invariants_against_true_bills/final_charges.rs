@@ -68,6 +68,13 @@ impl Checker {
         }
     }
 
+    /// Records that a node starts from an old copy of its journal. That may lack overspend, or list that of an end
+    /// user as pending although the ledger has it by now.
+    pub(crate) fn disk_restored(&mut self, node: NodeId) {
+        self.lost.insert(node);
+        self.overspending.allow_repeat(node, |id| self.copies.is_end_user(id));
+    }
+
     /// Returns the true overspend, with that of each end user at their latest copies.
     pub(crate) fn overspend_by_budget(&mut self, ledger: &Ledger) -> OverspendOracle {
         self.copies.observe(ledger);

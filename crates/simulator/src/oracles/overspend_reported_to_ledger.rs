@@ -56,6 +56,13 @@ impl OverspendOracle {
         self.entry(node, budget).most += amount;
     }
 
+    /// Allows a node to report once more what it has spent so far without a grant on these budgets.
+    pub fn allow_repeat(&mut self, node: NodeId, is_included: impl Fn(BudgetId) -> bool) {
+        for (_, owed) in self.0.iter_mut().filter(|((of, budget), _)| *of == node && is_included(*budget)) {
+            owed.most += owed.most + owed.in_flight - owed.from_sessions;
+        }
+    }
+
     /// Requires a node to report `amount`, because the client has seen the end of its response.
     pub fn require_reported(&mut self, node: NodeId, budget: BudgetId, amount: u64) {
         self.entry(node, budget).least += amount;
