@@ -69,6 +69,10 @@ def without_named_differences(outcome, family, fields, report):
         return attempts[: rejections[0]]
     if len(rejections) > 1 and f"{fields['model']} goes on after a second rejection" in report:
         return attempts[: rejections[1]]
+    # Neither gateway asks the model that has rejected the prompt again, so its second rejection leaves no attempt.
+    extra = re.findall(rf"(?m): {re.escape(fields['model'])} goes on after a second rejection .*([a-e])\]?$", report)
+    if rejections and extra:
+        return attempts[: rejections[0]] + [it for it in attempts[rejections[0] :] if it[0][0] not in extra]
     if status != 200 and f"{fields['model']} may take its fallbacks in another order" in report:
         attempts = sorted(attempts, key=lambda attempt: attempt[0])
     has_second_order = any(tier[1] == "1" for tier in tiers)
