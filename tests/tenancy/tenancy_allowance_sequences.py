@@ -77,7 +77,11 @@ class AllowanceGenerator(Generator):
     def spend_tree(self):
         key = self.root()
         if self.chance(0.3):
-            self.do("add_budget", self.pick(key.place.tenants()[:2]).subject, 3, False)
+            tenant = self.pick(key.place.tenants()[:2])
+            if tenant.kind == "user":
+                self.do("set_own_limit", tenant.subject, 3)
+            else:
+                self.do("add_budget", tenant.subject, 3, False)
         else:
             self.change_limit(key)
         names = [self.child(key.name, narrows=0)]

@@ -160,11 +160,12 @@ class AllowanceModel(Model):
         del self.defaults[kind, scope]
 
     def set_own_limit(self, subject, limit):
-        need(subject in dict(self.members()) and subject not in self.budgets)
+        need(subject in dict(self.members()))
         self.own_limits[subject] = limit
 
     def add_budget(self, subject, limit, is_spent):
-        need(subject not in self.own_limits)
+        # A member's budget replaces its default, which is the step `set_own_limit`.
+        need(not subject.startswith(("user:", "key:")))
         super().add_budget(subject, limit, is_spent)
 
     def drop_own_limit(self, subject):
