@@ -38,7 +38,7 @@ const READ_BYTES: usize = 1 << 20;
 /// The time that an election may take after a vote, in syncs. The voters, the winner and its followers sync in
 /// turn, and openraft then holds back the heartbeats of a leader that was so slow to start.
 const ELECTION_SYNCS: u32 = 6;
-/// The limit on that time, so that one stalled sync does not delay the next election for long.
+/// The limit on that time.
 const ELECTION_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// A cheap handle on the log.
@@ -62,6 +62,8 @@ struct Shared {
 struct Cached {
     /// Changes only once the vote is durable, and before openraft acts on it.
     vote: Option<raft_types::Vote>,
+    /// How long that vote took to sync.
+    vote_sync: Duration,
     /// When the election of that vote should be over.
     election_end: MonoTime,
     committed: Option<raft_types::LogId>,
@@ -112,8 +114,8 @@ impl LogStore {
         self.0.cached.read().vote.is_some_and(|vote| vote.leader_id == leader)
     }
 
-    /// Returns whether the last vote was synced so slowly that its election may still be running. The node then
-    /// neither requests nor grants a pre-vote, or each election would be overtaken by the next.
+    /// Returns whether votes are synced so slowly that the last one's election may still be running. The node
+    /// then neither requests nor grants a pre-vote, or each election would be overtaken by the next.
     pub(crate) fn awaits_election(&self) -> bool {
         self.0.metrics.start() < self.0.cached.read().election_end
     }
@@ -242,6 +244,7 @@ impl Cached {
         let purged: Option<LogIdV1> = read_meta(database, keys, PURGED, Kind::LogId)?;
         let mut cached = Self {
             vote: vote.map(Into::into),
+            vote_sync: Duration::ZERO,
             election_end: MonoTime::default(),
             committed: committed.map(Into::into),
             purged: purged.map(Into::into),
@@ -337,8 +340,11 @@ impl RaftLogStorage<Types> for LogStore {
         self.0.writer.write(vec![self.put_meta(VOTE, Kind::Vote, &VoteV1::from(vote))]).await?;
         let (now, mut cached) = (self.0.metrics.start(), self.0.cached.write());
         cached.vote = Some(*vote);
-        cached.election_end =
-            now.plus(Span::of((now.since(started) * ELECTION_SYNCS).min(ELECTION_WAIT_MAX)));
+        // One slow sync may be a stall that is over now, so only the second in a row delays elections.
+        let sync = now.since(started);
+        let usual_sync = sync.min(cached.vote_sync);
+        cached.vote_sync = sync;
+        cached.election_end = now.plus(Span::of((usual_sync * ELECTION_SYNCS).min(ELECTION_WAIT_MAX)));
         Ok(())
     }
 
