@@ -67,9 +67,12 @@ impl World {
     /// Returns the grants that are written off at `at`, before an entry's command can grant them again.
     fn lapsed_at(&self, at: LogTime) -> Vec<(SessionId, BudgetId, Amount)> {
         let ledger = &self.log.ledger;
-        let is_held =
-            |(id, it): (_, &Budget)| self.rates.is_rate_limit(id) && !it.current().outstanding().is_zero();
-        if self.is_fault_free || !ledger.budgets().any(is_held) {
+        // The refill that precedes a write-off may serve a queued request.
+        let may_lapse = |(id, it): (_, &Budget)| {
+            self.rates.is_rate_limit(id)
+                && (!it.current().outstanding().is_zero() || it.current().queue_len() > 0)
+        };
+        if self.is_fault_free || !ledger.budgets().any(may_lapse) {
             return ledger.lapsed_grants().collect();
         }
         let mut later = ledger.clone();
