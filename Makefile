@@ -258,6 +258,7 @@ test-simulation: gate-binaries
 	$(GATE_BIN)/quorate-simulator --seeds 30 --start $(DELEGATION_SEEDS) --any-coverage
 	$(GATE_BIN)/quorate-simulator --seeds 1 --start 1000000001434 --any-coverage # a watermark is written after its window is dropped
 	$(GATE_BIN)/quorate-simulator --seeds 1 --start 1000000004949 --any-coverage # a crash while an ended window holds a lost grant
+	$(GATE_BIN)/quorate-simulator --seeds 1 --start 1001799152600 --any-coverage # a write-off is restored after an overrun
 	$(GATE_BIN)/quorate-cluster-simulator --seeds 8 --any-coverage
 	$(GATE_BIN)/quorate-cluster-simulator --seeds 1 --start 982 --any-coverage # a restored disk erases overrun
 	$(GATE_BIN)/quorate-cluster-simulator --seeds 1 --start 1000000000007 --any-coverage # a child key expires before its commit

@@ -20,7 +20,7 @@ struct Bucket {
     capacity: u64,
     /// The billed amounts, by the log time of their reservation.
     admitted: BTreeMap<LogTime, Admitted>,
-    /// The total granted to each session.
+    /// The highest total granted to each session. Restoring a write-off is no new grant: the pool need not cover it.
     granted: BTreeMap<SessionId, Amount>,
     /// The overrun that the ledger knows of now. The next field is the same from before its latest grant.
     known_overrun: u64,
@@ -114,8 +114,9 @@ impl Bucket {
         self.capacity = self.capacity.max(budget.spec().limit.get());
         let mut is_granted = false;
         for (session, holding) in budget.current().holdings() {
-            let before = self.granted.insert(session, holding.granted);
-            is_granted |= holding.granted > before.unwrap_or_default();
+            let highest = self.granted.entry(session).or_default();
+            is_granted |= holding.granted > *highest;
+            *highest = holding.granted.max(*highest);
         }
         if is_granted {
             // The overrun that this entry reports may have been applied after its grant.
