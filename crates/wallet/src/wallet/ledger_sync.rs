@@ -14,9 +14,7 @@ use crate::{Account, Statement, Wallet};
 use grant_requests::QueueRequester;
 use prefetch_grants::Prefetcher;
 use quorate_domain::{Amount, BudgetId, MonoTime, Round, Span, WindowId};
-use quorate_ledger::{
-    GrantRequest, GrantResponse, Holding, Ledger, Release, Session, SpendingReport, Sync, View,
-};
+use quorate_ledger::{GrantRequest, GrantResponse, Holding, Ledger, Release, SpendingReport, Sync, View};
 use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::sync::Arc;
@@ -100,8 +98,13 @@ impl Wallet {
     /// Periodically looks in the replica for grants whose response was lost, so that they are spent or
     /// returned (I5). Also finds the holdings to release.
     fn scan_for_lost_grants(&self, ledger: &Ledger, now: MonoTime) {
-        let Some(session) = ledger.session(self.session()) else { return };
-        let Some(part) = self.next_scan_range(session, now) else { return };
+        let holds = match ledger.session(self.session()) {
+            Some(session) => &session.holds,
+            // An idle wallet outlives its session, and must still drop deleted budgets (I18).
+            None if ledger.has_ended(self.session()) => &BTreeSet::new(),
+            None => return,
+        };
+        let Some(part) = self.next_scan_range(holds, now) else { return };
         if part.0 == Bound::Unbounded {
             let passes = self.sync_state.lock().scan.passes;
             self.forget_deleted_budgets(passes, ledger);
@@ -111,14 +114,14 @@ impl Wallet {
         }
         // A replica that has seen a window's end has seen all of its grants.
         let is_gone = |key: &Key, account: &mut Arc<Account>| {
-            !session.holds.contains(key) && account.window().has_ended_at(ledger.time())
+            !holds.contains(key) && account.window().has_ended_at(ledger.time())
         };
         // The journal writer drops their lines, so that the replica's lock is not held while a lane is written.
         self.finished.lock().extract_if(part, is_gone).for_each(|((budget, window), _)| {
             self.forgettable.push(Forgettable { budget, window, is_in_journal: false });
         });
         let awaited = self.queue.lock().budgets();
-        for (budget, window) in session.holds.range(part) {
+        for (budget, window) in holds.range(part) {
             let Some(found) = ledger.budget(*budget) else { continue };
             let Some(stored) = found.account(*window) else { continue };
             let view = View::of(stored, self.session());
@@ -144,7 +147,7 @@ impl Wallet {
                     let stored = found.current().window();
                     let is_open = stored.id == *window && !self.has_rolled_past(*budget, stored);
                     if is_open && self.restore_account(ledger, *budget, stored) {
-                        self.apply_grant(ledger, (*budget, &view), None, now);
+                        let _resent = self.apply_grant(ledger, (*budget, &view), None, now);
                         self.sync_state.lock().resend_queue(*budget);
                     } else {
                         self.return_late_grant(*budget, &view, holding, now);
@@ -160,9 +163,9 @@ impl Wallet {
     }
 
     /// Returns the next range of holdings to scan, if a batch is due.
-    fn next_scan_range(&self, session: &Session, now: MonoTime) -> Option<(Bound<Key>, Bound<Key>)> {
+    fn next_scan_range(&self, holds: &BTreeSet<Key>, now: MonoTime) -> Option<(Bound<Key>, Bound<Key>)> {
         let scan = &mut self.sync_state.lock().scan;
-        let parts = u32::try_from(session.holds.len() / SCAN_BATCH).unwrap_or(u32::MAX).saturating_add(1);
+        let parts = u32::try_from(holds.len() / SCAN_BATCH).unwrap_or(u32::MAX).saturating_add(1);
         if !std::mem::take(&mut scan.is_due) && now.since(scan.last) < SCAN_INTERVAL / parts {
             return None;
         }
@@ -171,7 +174,7 @@ impl Wallet {
         if from == Bound::Unbounded {
             scan.passes = scan.passes.wrapping_add(1);
         }
-        scan.after = session.holds.range((from, Bound::Unbounded)).nth(SCAN_BATCH - 1).copied();
+        scan.after = holds.range((from, Bound::Unbounded)).nth(SCAN_BATCH - 1).copied();
         Some((from, scan.after.map_or(Bound::Unbounded, Bound::Included)))
     }
 
@@ -299,7 +302,12 @@ impl Wallet {
                         .asks
                         .get(index)
                         .and_then(|ask| grant_requests::assumed_size(ask, ledger));
-                    let account = self.apply_grant(ledger, (*budget, view), usual, now);
+                    let (account, change) = self.apply_grant(ledger, (*budget, view), usual, now);
+                    // If this message was applied twice, a recall in between may have voided what it was served.
+                    let is_earlier = view.central.is_some_and(|recall| recall.since < *proves_from);
+                    if change == ViewChange::ModeChanged && is_earlier && !view.granted.is_zero() {
+                        self.sync_state.lock().resend_queue(*budget);
+                    }
                     account.set_valid_until(Account::end_of(*valid_for, sent));
                     self.set_proof_round(*budget, (sent, now), (view.window.id, *proves_from));
                 }
@@ -327,19 +335,19 @@ impl Wallet {
         (budget, view): (BudgetId, &View),
         usual: Option<Amount>,
         now: MonoTime,
-    ) -> Arc<Account> {
+    ) -> (Arc<Account>, ViewChange) {
         let account = self.account_of(budget, view.window.id);
         let account = account.unwrap_or_else(|| self.open(budget, view.window, usual));
         account.make_ordinary();
         account.set_policy(self.policy(budget, ledger));
         // A restored account knows no size.
         usual.filter(|_| account.usual.get().is_zero()).inspect(|usual| account.usual.set(*usual));
-        let _change = self.follow_view(&account, view, now);
+        let change = self.follow_view(&account, view, now);
         if account.activate() {
             self.activated.push(Arc::clone(&account));
         }
         self.low.push(Arc::clone(&account));
-        account
+        (account, change)
     }
 
     /// Records the first recall round that can justify a denial (G2) for each request queued by `sent`, even

@@ -162,3 +162,15 @@ fn the_next_scan_drops_a_deleted_budget_and_a_later_one_the_records_of_its_last_
     cluster.follow(at(5 * SEARCH_MS));
     assert!(!cluster.wallet.has_settled_windows());
 }
+
+#[test]
+fn the_scan_drops_a_deleted_budget_although_the_ledger_has_forgotten_the_session() {
+    let mut cluster = cluster();
+    cluster.run(&[TEAM], 10, at(SEARCH_MS)).cancel();
+    let session = cluster.wallet.session();
+    cluster.apply(Command::RemoveBudget { budget: TEAM.budget, expected: Expected::Any });
+    cluster.apply(Command::ExpireSession { session });
+    assert!(cluster.ledger.session(session).is_none());
+    cluster.follow(at(2 * SEARCH_MS));
+    assert!(cluster.wallet.accounts().is_empty());
+}

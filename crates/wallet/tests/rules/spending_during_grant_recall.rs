@@ -329,3 +329,19 @@ fn a_designated_request_without_a_watermark_moves_to_the_next_window() {
     }
     assert_eq!(ids(&served), [id], "the next window must be requested for it");
 }
+
+#[test]
+fn a_request_is_listed_again_if_a_recall_began_between_two_deliveries_of_its_message() {
+    let mut cluster = Cluster::new(1_000, 100_000, Kind::Lifetime);
+    let id = cluster.queue(&[TEAM], 10, at(1));
+    let message = cluster.wallet.next_sync(&cluster.ledger, true, at(1)).unwrap();
+    cluster.deliver(&message);
+    cluster.other_asks(TEAM, cluster.pool(TEAM));
+    let answers = cluster.deliver(&message);
+    cluster.wallet.apply_response(&cluster.ledger, &message, &answers, (at(1), at(2)));
+    assert!(cluster.account(TEAM).is_recalled());
+
+    cluster.follow(at(2));
+    while cluster.sync(at(2)).is_some() {}
+    assert_eq!(ids(&serve(&cluster.wallet, at(2))), [id]);
+}

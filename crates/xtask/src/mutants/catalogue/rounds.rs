@@ -210,8 +210,8 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         why: "a change of mode voids the queue entries that were sent to the ledger",
         edits: &[Edit {
             file: LEDGER_SYNC,
-            right: "== ViewChange::ModeChanged",
-            wrong: "== ViewChange::ModeChanged && false",
+            right: "now) == ViewChange::ModeChanged",
+            wrong: "now) == ViewChange::ModeChanged && false",
         }],
         breaks: &["L2"],
     },
