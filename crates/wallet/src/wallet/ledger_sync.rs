@@ -297,15 +297,10 @@ impl Wallet {
                     self.sync_state.lock().resend_queue(*budget);
                 }
                 GrantResponse::Holds { budget, view, valid_for, proves_from } => {
-                    let usual = message
-                        .sync
-                        .asks
-                        .get(index)
-                        .and_then(|ask| grant_requests::assumed_size(ask, ledger));
+                    let ask = message.sync.asks.get(index);
+                    let usual = ask.and_then(|ask| grant_requests::assumed_size(ask, ledger));
                     let (account, change) = self.apply_grant(ledger, (*budget, view), usual, now);
-                    // If this message was applied twice, a recall in between may have voided what it was served.
-                    let is_earlier = view.central.is_some_and(|recall| recall.since < *proves_from);
-                    if change == ViewChange::ModeChanged && is_earlier && !view.granted.is_zero() {
+                    if ask.is_some_and(|ask| may_have_lost_entries(ask, view, change, *proves_from)) {
                         self.sync_state.lock().resend_queue(*budget);
                     }
                     account.set_valid_until(Account::end_of(*valid_for, sent));
@@ -374,6 +369,19 @@ impl Wallet {
             asks.extend(self.reserve_asks(&mut state.reserves, &awaited, ledger, now));
         }
         asks
+    }
+}
+
+/// Returns whether the ledger may have neither served nor queued a request that `ask` lists. A message can be
+/// applied twice, and the second response then shows what other sessions have caused in between (L2).
+fn may_have_lost_entries(ask: &GrantRequest, view: &View, change: ViewChange, proves_from: Round) -> bool {
+    match view.central {
+        // The start of a recall voids what was served.
+        Some(recall) => {
+            change == ViewChange::ModeChanged && recall.since < proves_from && !view.granted.is_zero()
+        }
+        // Its end drops the requests of silent sessions.
+        None => ask.places.iter().any(|entry| view.served.iter().all(|(id, _)| *id != entry.id)),
     }
 }
 

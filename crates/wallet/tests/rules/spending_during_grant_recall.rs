@@ -2,7 +2,7 @@
 
 use super::wallet_fixture::*;
 use quorate_domain::{Amount, Period};
-use quorate_ledger::{Kind, View};
+use quorate_ledger::{Command, Kind, Sync, View};
 use quorate_wallet::*;
 
 /// Returns a team budget of 1,000 in grant mode. This node holds a grant and has reserved 10 of it.
@@ -343,5 +343,20 @@ fn a_request_is_listed_again_if_a_recall_began_between_two_deliveries_of_its_mes
 
     cluster.follow(at(2));
     while cluster.sync(at(2)).is_some() {}
+    assert_eq!(ids(&serve(&cluster.wallet, at(2))), [id]);
+}
+
+#[test]
+fn a_request_is_listed_again_if_the_response_shows_neither_a_recall_nor_a_grant_for_it() {
+    let mut cluster = Cluster::new(1_000, 100_000, Kind::Lifetime);
+    let id = cluster.queue(&[TEAM], 10, at(1));
+    let message = cluster.wallet.next_sync(&cluster.ledger, true, at(1)).unwrap();
+    // This stands for a first delivery whose request was dropped by the end of a recall.
+    cluster.apply(Command::Sync(Sync { asks: vec![], ..message.sync.clone() }));
+    let answers = cluster.deliver(&message);
+    cluster.wallet.apply_response(&cluster.ledger, &message, &answers, (at(1), at(2)));
+    assert_eq!(ids(&serve(&cluster.wallet, at(2))), []);
+
+    assert_eq!(listed(&cluster.sync(at(2)).unwrap()), [id.get()]);
     assert_eq!(ids(&serve(&cluster.wallet, at(2))), [id]);
 }
