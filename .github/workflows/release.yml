@@ -13,7 +13,7 @@ jobs:
   package:
     runs-on: ubuntu-24.04
     # Debian 12 has the oldest C library that the packages support.
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     env:
       QUORATE_COMMIT: ${{ github.sha }}
     steps:

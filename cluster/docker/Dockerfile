@@ -2,7 +2,7 @@
 #   docker build --file cluster/docker/Dockerfile --build-arg QUORATE_COMMIT="$(git rev-parse --short=12 HEAD)" --tag quorate .
 # It unpacks the tarball of `make package`. With --build-context dist=dist, it takes an existing one and compiles nothing.
 
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 WORKDIR /src
 COPY . .
 ARG QUORATE_COMMIT

@@ -32,7 +32,7 @@ case $2 in
   *) fail "PGO is $2, but must be on or off" ;;
 esac
 profdata=$(find_profdata || { rustup component add llvm-tools >&2 && find_profdata; }) \
-  || fail "the llvm-profdata of this Rust compiler is missing: install micromamba or rustup, or set PGO=off for a slower binary"
+  || fail "the llvm-profdata of this Rust compiler is missing: install Rust with rustup, or set PGO=off for a slower binary"
 
 compile "-Cprofile-generate=$training/unused" "$training/quorate"
 # The name makes Cargo compile again exactly when the code or the training has changed.

@@ -7,11 +7,6 @@ cd "$(dirname "$0")/../.."
 fail() { echo "setup: $*" >&2; exit 1; }
 has() { command -v "$1" >/dev/null; }
 
-# The security updates of Debian 12 have a current Rust. Later releases have rustup, which reads rust-toolchain.toml.
-rust_packages() {
-  if grep -qs '^12\.' /etc/debian_version; then echo cargo-web rustc-web rustfmt-web rust-web-clippy; else echo rustup; fi
-}
-
 install() {
   local package missing=() sudo=()
   for package in "$@"; do
@@ -40,7 +35,8 @@ needs_rust=false rust=()
 if [ "$1" = --rust ]; then
   needs_rust=true
   shift
-  has cargo || read -ra rust < <(rust_packages)
+  # Debian's own compilers are too old. From release 13 on it has rustup, which reads rust-toolchain.toml.
+  has cargo || grep -qs '^12\.' /etc/debian_version || rust=(rustup)
 fi
 if has apt-get; then install "$@" "${rust[@]}"; else echo "setup: this is not Debian; you need the equivalents of $*"; fi
 if $needs_rust; then check_compilers; fi

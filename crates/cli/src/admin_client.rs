@@ -72,8 +72,7 @@ pub(crate) struct Client {
 
 impl Client {
     pub(crate) fn new(connection: Connection) -> Result<Self, CliError> {
-        // Only the first call has an effect, and all calls install the same provider.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        quorate_tls::internal::install_crypto_provider();
         let builder = connection.tls.apply(reqwest::Client::builder())?;
         let built =
             builder.connect_timeout(CONNECT_TIMEOUT).redirect(reqwest::redirect::Policy::none()).build();

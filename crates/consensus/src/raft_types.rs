@@ -31,7 +31,9 @@ impl openraft::RaftTypeConfig for Types {
     type Term = u64;
     type LeaderId = LeaderId;
     type Vote = Vote;
-    type Payload = EntryPayload<Batch, u64, Peer>;
+    type Membership = Membership;
+    type MembershipEdit = openraft::ChangeMembers<u64, Peer>;
+    type Payload = EntryPayload<Batch, Membership>;
     type Entry = Entry;
     type AsyncRuntime = Runtime;
     type Responder<T>
@@ -48,7 +50,7 @@ impl openraft::RaftTypeConfig for Types {
 pub(crate) type LeaderId = openraft::impls::leader_id_adv::LeaderId<u64, u64>;
 pub(crate) type Vote = openraft::Vote<LeaderId>;
 pub(crate) type LogId = openraft::LogId<LeaderId>;
-pub(crate) type Entry = openraft::Entry<LeaderId, EntryPayload<Batch, u64, Peer>>;
+pub(crate) type Entry = openraft::Entry<LeaderId, EntryPayload<Batch, Membership>>;
 pub(crate) type Membership = openraft::Membership<u64, Peer>;
-pub(crate) type StoredMembership = openraft::StoredMembership<LeaderId, u64, Peer>;
-pub(crate) type SnapshotMeta = openraft::SnapshotMeta<LeaderId, u64, Peer>;
+pub(crate) type StoredMembership = openraft::StoredMembership<LeaderId, Membership>;
+pub(crate) type SnapshotMeta = openraft::SnapshotMeta<LeaderId, Membership>;

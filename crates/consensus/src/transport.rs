@@ -18,7 +18,9 @@ pub(crate) use client::{Dialer, Lane, Link, LinkError, LinkTask, Links, OneShotE
 pub use handshake::Refusal;
 pub(crate) use handshake::{Credentials, HandshakeError};
 pub(crate) use handshake_rejections::Rejections;
-pub(crate) use message::{AppendV1, Certified, Chunk, Joined, LeaderHint, Pulse, Request, Response};
+pub(crate) use message::{
+    AppendV1, BallotV1, Certified, Chunk, Joined, LeaderHint, Pulse, Request, Response,
+};
 pub(crate) use raft_network::Network;
 pub(crate) use request_handler_trait::RequestHandler;
 pub(crate) use server::Listener;

@@ -111,8 +111,7 @@ impl Email {
     }
 
     async fn connect(&self, addresses: &[SocketAddr]) -> Result<AsyncSmtpConnection, SmtpError> {
-        // Only the first call counts, and all of them install the same provider.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        quorate_tls::internal::install_crypto_provider();
         let hello = ClientId::Domain(self.from.email.domain().to_owned());
         let tls = || TlsParameters::new(self.server.host.clone());
         let at_once = (self.server.tls == MailTls::AtOnce).then(tls).transpose()?;

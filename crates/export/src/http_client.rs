@@ -78,8 +78,7 @@ impl HttpClient {
         if let Some(client) = self.client.get() {
             return Ok(client);
         }
-        // Only the first call counts, and all of them install the same provider.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        quorate_tls::internal::install_crypto_provider();
         let mut builder = quorate_upstream::Egress::client_builder()
             .redirect(reqwest::redirect::Policy::none())
             .connect_timeout(CONNECT_TIMEOUT)

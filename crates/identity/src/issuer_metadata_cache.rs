@@ -60,8 +60,7 @@ impl Issuer {
     /// # Errors
     /// The certificate authorities cannot be loaded.
     pub fn new(settings: Settings, clock: Arc<dyn Clock>) -> Result<Arc<Self>, SsoError> {
-        // Only the first call counts, and all of them install the same provider.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        quorate_tls::internal::install_crypto_provider();
         let is_secure = settings.issuer.starts_with("https:");
         let builder = Client::builder()
             .redirect(reqwest::redirect::Policy::none())

@@ -67,8 +67,7 @@ fn request(method: Method, api: &str, path: &str) -> Result<RequestBuilder> {
     };
     let (host, port) = (environment("KUBERNETES_SERVICE_HOST")?, environment("KUBERNETES_SERVICE_PORT")?);
     let host = if host.contains(':') { format!("[{host}]") } else { host };
-    // Only the first call has an effect, and all calls install the same provider.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    quorate_tls::internal::install_crypto_provider();
     let authorities = Certificate::from_pem_bundle(read("ca.crt")?.as_bytes())?;
     let client = Client::builder().tls_certs_only(authorities).no_proxy().timeout(TIMEOUT).build()?;
     let url = format!("https://{host}:{port}/{api}/namespaces/{}/{path}", read("namespace")?.trim());

@@ -252,7 +252,7 @@ impl Prices {
             Step::Scheduled(offer) if self.waiting == Some(offer) => {}
             Step::Published(offer) | Step::Scheduled(offer) => {
                 self.served = [0, 1].map(|at| offer[at].max(before[at]));
-                self.waiting = Some(offer).filter(|_| offer != self.served);
+                self.waiting = (offer != self.served).then_some(offer);
             }
             Step::Own(offer) => (self.served, self.waiting) = (offer, None),
             Step::Approve => {
@@ -267,7 +267,7 @@ impl Prices {
             }
             Step::WriteModelAgain => {}
         }
-        self.history.extend(Some(before).filter(|_| before != self.served));
+        self.history.extend((before != self.served).then_some(before));
     }
 }
 

@@ -33,7 +33,7 @@ impl RetryBudget {
     /// Takes one retry, and returns whether there was one.
     pub(crate) fn take(&self) -> bool {
         let rest = |saved: u64| saved.checked_sub(REQUESTS_PER_RETRY);
-        self.saved.fetch_update(Ordering::Relaxed, Ordering::Relaxed, rest).is_ok()
+        self.saved.try_update(Ordering::Relaxed, Ordering::Relaxed, rest).is_ok()
     }
 }
 

@@ -6,9 +6,10 @@
 //! The same command makes private authorities, and nothing in the result tells the two apart. So such a
 //! certificate vouches for others too, but not for a host that has its own in the file.
 
+use crate::crypto::crypto_provider;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{WantsClientCert, verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use rustls::crypto::{WebPkiSupportedAlgorithms, ring, verify_tls13_signature_with_raw_key};
+use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls13_signature_with_raw_key};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName, SubjectPublicKeyInfoDer, UnixTime};
 use rustls::server::ParsedCertificate;
@@ -51,7 +52,7 @@ impl Trust {
         for certificate in listed.iter().filter(|it| is_authority(it) != Some(false)) {
             authorities.add(certificate.clone()).ok()?;
         }
-        let algorithms = ring::default_provider().signature_verification_algorithms;
+        let algorithms = crypto_provider().signature_verification_algorithms;
         let of_servers = listed.iter().filter(|it| is_of_server(it)).cloned().collect();
         (!listed.is_empty()).then_some(Self { listed, authorities, of_servers, algorithms })
     }
@@ -72,7 +73,7 @@ impl Trust {
     /// Begins a client's configuration.
     #[must_use]
     pub fn builder(self) -> ConfigBuilder<ClientConfig, WantsClientCert> {
-        ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        ClientConfig::builder_with_provider(Arc::new(crypto_provider()))
             .with_safe_default_protocol_versions()
             .expect("ring supports the default versions")
             .dangerous()
@@ -255,9 +256,10 @@ mod tests {
         key: &KeyPair,
         version: &'static rustls::SupportedProtocolVersion,
     ) -> bool {
-        let key = ring::sign::any_supported_type(&key.serialize_der().try_into().unwrap()).unwrap();
+        let key =
+            rustls::crypto::ring::sign::any_supported_type(&key.serialize_der().try_into().unwrap()).unwrap();
         let identity = SingleCertAndKey::from(CertifiedKey::new(vec![listed.clone()], key));
-        let server = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        let server = ServerConfig::builder_with_provider(Arc::new(crypto_provider()))
             .with_protocol_versions(&[version])
             .unwrap()
             .with_no_client_auth()

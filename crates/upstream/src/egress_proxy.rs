@@ -71,7 +71,7 @@ impl Egress {
             let proxy = if is_for_https { Proxy::https(url) } else { Proxy::http(url) };
             egress.proxies.push(proxy.map_err(|_| INVALID)?.no_proxy(direct.clone()));
         }
-        Ok(Self { matcher: Some(Arc::new(matcher.build())), ..egress })
+        Ok(Self { matcher: Some(Arc::new(matcher.build_strict().map_err(|_| INVALID)?)), ..egress })
     }
 
     /// Installs these proxies for the whole process. Only the first call has an effect.

@@ -43,7 +43,7 @@ impl Upstream {
     /// Creates an empty cache. No connection is opened yet.
     #[must_use]
     pub fn new(pool: PoolSettings, credentials: Credentials, clock: Arc<dyn Clock>) -> Self {
-        install_cryptography();
+        quorate_tls::internal::install_crypto_provider();
         let (credentials, connections) = (Arc::new(credentials), Arc::new(HttpClientCache::new(pool)));
         let context = AuthContext { credentials, clock, connections };
         Self { pool, context, providers: RwLock::default() }
@@ -254,12 +254,6 @@ impl Upstream {
             !tls.is_empty() || matches!(proxy, ProxyChoice::Own(it) if it.expose().starts_with("${file:"));
         Ok(provider)
     }
-}
-
-/// Installs *ring* as the process's cryptography. If one is already installed, that one stays and works as
-/// well.
-fn install_cryptography() {
-    let _ = rustls::crypto::ring::default_provider().install_default();
 }
 
 impl fmt::Debug for Upstream {

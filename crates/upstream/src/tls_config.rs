@@ -58,7 +58,9 @@ impl TlsMaterial {
     /// Loads the authorities once for all clients of a pool.
     pub(crate) fn config(&self, http: HttpVersion) -> Result<ClientConfig, Error> {
         let builder = match &self.authorities {
-            None => ClientConfig::builder().with_platform_verifier()?,
+            None => ClientConfig::builder_with_provider(quorate_tls::internal::crypto_provider().into())
+                .with_safe_default_protocol_versions()?
+                .with_platform_verifier()?,
             Some(pem) => {
                 Trust::from_pem(pem.as_bytes()).ok_or_else(|| no_certificate("tls.ca_file"))?.builder()
             }

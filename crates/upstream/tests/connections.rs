@@ -45,11 +45,15 @@ const FOLDER: &str = "QUORATE_TEST_TLS";
 /// the environment. Returns the server's TLS configuration in the child, and `None` in the parent.
 fn with_trusted_certificate(test: &str) -> Option<ServerConfig> {
     if let Some(folder) = std::env::var_os(FOLDER) {
-        let _already_installed = rustls::crypto::ring::default_provider().install_default();
+        quorate_tls::internal::install_crypto_provider();
         let certificate =
             CertificateDer::from_pem_file(Path::new(&folder).join("cert.pem")).expect("a certificate");
         let key = PrivateKeyDer::from_pem_file(Path::new(&folder).join("key.pem")).expect("a key");
-        let config = ServerConfig::builder().with_no_client_auth().with_single_cert(vec![certificate], key);
+        let config = ServerConfig::builder_with_provider(quorate_tls::internal::crypto_provider().into())
+            .with_safe_default_protocol_versions()
+            .expect("the provider has the default versions")
+            .with_no_client_auth()
+            .with_single_cert(vec![certificate], key);
         let mut config = config.expect("the key belongs to the certificate");
         config.alpn_protocols = vec![b"h2".into(), b"http/1.1".into()];
         return Some(config);

@@ -291,7 +291,7 @@ impl Account {
 
     fn refund(&self, refund: Amount) {
         let open = |headroom: u64| (headroom & RECALLED == 0).then(|| headroom.saturating_add(refund.get()));
-        if refund.is_zero() || self.headroom.fetch_update(Ordering::AcqRel, Ordering::Acquire, open).is_ok() {
+        if refund.is_zero() || self.headroom.try_update(Ordering::AcqRel, Ordering::Acquire, open).is_ok() {
             return;
         }
         let mut balances = self.balances.lock();
@@ -313,7 +313,7 @@ impl Account {
         let taken =
             |headroom: u64| if headroom & RECALLED == 0 { headroom.checked_sub(amount.get()) } else { None };
         let is_taken = !self.has_ended_at(now)
-            && self.headroom.fetch_update(Ordering::AcqRel, Ordering::Acquire, taken).is_ok();
+            && self.headroom.try_update(Ordering::AcqRel, Ordering::Acquire, taken).is_ok();
         if is_taken {
             self.in_flight.fetch_add(amount.get(), Ordering::AcqRel);
         }

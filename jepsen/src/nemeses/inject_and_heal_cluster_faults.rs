@@ -173,7 +173,7 @@ impl ClusterFault {
                 try_join_all(targets.iter().map(|node| node_fault.sustain(fault, &env.nodes[*node]))).await?;
             }
             Self::MoveLead => {
-                for first in 1.. {
+                for first in 1..=usize::MAX {
                     tokio::time::sleep(NEXT_LEADER).await;
                     transfer_leadership(env, first).await;
                 }

@@ -61,7 +61,7 @@ impl Revocation {
         // Keep some keys back during the faults, to show afterwards that revocation still works.
         let spared = if client.phase() == Phase::Injecting { 40 } else { 10 };
         let next = |revoked| (revoked < KEYS - spared).then_some(revoked + 1);
-        let Ok(number) = self.revoked.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next) else {
+        let Ok(number) = self.revoked.try_update(Ordering::Relaxed, Ordering::Relaxed, next) else {
             return Ok(());
         };
         let (node, input) = (client.any_node(), Revoked { key: self.keys[number].name.clone() });

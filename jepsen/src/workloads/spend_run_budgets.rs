@@ -138,7 +138,7 @@ impl Workload for Runs {
             return self.use_and_revoke_child(client).await;
         }
         let one_more = |count| (count < AT_A_TIME).then_some(count + 1);
-        let is_new = self.n_in_progress.fetch_update(Ordering::Relaxed, Ordering::Relaxed, one_more).is_ok();
+        let is_new = self.n_in_progress.try_update(Ordering::Relaxed, Ordering::Relaxed, one_more).is_ok();
         let run = if is_new { self.start_run(client).await? } else { self.waiting.lock().pop_front() };
         let Some(mut run) = run else {
             self.n_in_progress.fetch_sub(usize::from(is_new), Ordering::Relaxed);

@@ -141,7 +141,7 @@ fn refused(status: StatusCode) -> Response<Body> {
 fn reserve(counter: &Arc<AtomicI64>, bytes: usize) -> Option<Reserved> {
     let amount = i64::try_from(bytes).ok()? + ANSWER_TOKENS_MAX;
     let take = |left: i64| (left >= amount).then(|| left - amount);
-    counter.fetch_update(Ordering::AcqRel, Ordering::Acquire, take).ok()?;
+    counter.try_update(Ordering::AcqRel, Ordering::Acquire, take).ok()?;
     Some(Reserved { counter: Arc::clone(counter), amount })
 }
 

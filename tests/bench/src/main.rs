@@ -4,11 +4,6 @@
 //! measures every target once, and what is compared are medians of ratios. The same program also plays the
 //! providers (`provider`, `canned`), the bare pass-through (`bare`) and a node that only agrees (`replica`), each as a
 //! process of its own; `admission` times what needs no network, and `edge` the same while the windows of many keys end.
-#![expect(
-    clippy::print_stdout,
-    clippy::print_stderr,
-    reason = "a command-line tool talks on its standard streams"
-)]
 
 mod access;
 mod admission;

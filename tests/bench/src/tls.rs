@@ -28,7 +28,12 @@ impl Certificate {
         Ok(Self {
             file: write("certificate.pem", "CERTIFICATE", made.cert.der())?,
             key_file: write("key.pem", "PRIVATE KEY", &made.signing_key.serialize_der())?,
-            client: Arc::new(ClientConfig::builder().with_root_certificates(roots).with_no_client_auth()),
+            client: Arc::new(
+                ClientConfig::builder_with_provider(quorate_tls::internal::crypto_provider().into())
+                    .with_safe_default_protocol_versions()?
+                    .with_root_certificates(roots)
+                    .with_no_client_auth(),
+            ),
         })
     }
 }

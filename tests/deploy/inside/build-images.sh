@@ -4,7 +4,7 @@ set -euo pipefail
 [ -d /share/inside ] || { echo "$0 must run in a sandbox" >&2; exit 1; }
 docker import --change 'ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin' /share/base.tar debian:bookworm-slim
 # BuildKit looks this image up although --build-context skips its stage.
-docker tag debian:bookworm-slim rust:1.95-bookworm
+docker tag debian:bookworm-slim rust:1.100-bookworm
 cd /share/src
 docker build --quiet --file cluster/docker/Dockerfile --build-context dist=dist --tag quorate --tag localhost/quorate:current .
 

@@ -5,7 +5,7 @@ use super::options::FileError;
 use csv::{ReaderBuilder, StringRecord, Trim};
 use std::io::Read;
 
-pub(super) const DELIMITERS: [u8; 4] = [b',', b';', b'\t', b'|'];
+pub(super) const DELIMITERS: [u8; 4] = *b",;\t|";
 /// The header is looked for in this many rows.
 pub(super) const TITLE_ROWS_MAX: usize = 30;
 /// The longest row. A cell takes far more memory than its delimiter, and a node reads the files that it is

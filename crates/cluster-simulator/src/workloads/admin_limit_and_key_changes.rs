@@ -243,8 +243,8 @@ impl World {
     /// Reads every register through every serving node, to check that no acknowledged write is lost.
     pub(crate) async fn read_all_registers(&self, registers: &mut Registers) {
         for alive in self.all_alive() {
-            for index in 0..REGISTERS {
-                if !self.read(&alive, index, (&mut registers.0[index], CALL_TIMEOUT)).await {
+            for (index, register) in registers.0.iter_mut().enumerate() {
+                if !self.read(&alive, index, (register, CALL_TIMEOUT)).await {
                     self.violate("live", format!("node {} confirms no read", alive.process.node + 1));
                 }
             }

@@ -59,7 +59,7 @@ fn batch() -> Batch {
     Batch { at: LogTime::from_millis(1_800_000_000_000), proposals: proposals.into() }
 }
 
-fn entry(payload: EntryPayload<Batch, u64, raft_types::Peer>) -> raft_types::Entry {
+fn entry(payload: EntryPayload<Batch, raft_types::Membership>) -> raft_types::Entry {
     raft_types::Entry { log_id: log_id(), payload }
 }
 

@@ -9,12 +9,14 @@ use super::propose::batcher::NotWritten;
 use super::{application_rpc, copied_data_dir_quarantine};
 use crate::command::{Command, Outcome, Proposal};
 use crate::host::Stream;
-use crate::transport::{Joined, Request, RequestHandler, Response};
+use crate::raft_types::{self, Types};
+use crate::transport::{BallotV1, Joined, Request, RequestHandler, Response};
 use crate::trust::PublicKey;
-use crate::{codec, discovery, raft_types};
+use crate::{codec, discovery};
 use openraft::ReadPolicy;
 use openraft::async_runtime::watch::WatchReceiver as _;
-use openraft::raft::TransferLeaderRequest;
+use openraft::errors::RaftError;
+use openraft::raft::{TransferLeaderRequest, VoteRequest, VoteResponse};
 use quorate_domain::{NodeId, Secret, Span};
 use quorate_membership::{
     self as membership, Admission, NodeStarted, Profile, Rejection, StorageId, TokenId,
@@ -33,7 +35,7 @@ impl RequestHandler for PeerHandler {
     async fn respond(&self, peer: NodeId, request: Request) -> Response {
         let failed = |error: &dyn std::fmt::Display| Response::Failed(error.to_string());
         match request {
-            Request::Vote(ballot) => match self.0.local.raft.vote(ballot.into()).await {
+            Request::Vote(ballot) => match self.vote(ballot).await {
                 Ok(voted) => Response::Vote((&voted).into()),
                 Err(error) => failed(&error),
             },
@@ -151,6 +153,19 @@ impl RequestHandler for PeerHandler {
 }
 
 impl PeerHandler {
+    /// Passes a ballot to Raft. The ballot of a leadership transfer overrides the lease of this node's leader.
+    ///
+    /// openraft wants the leader that handed over, which the wire format does not name. A delayed ballot can so
+    /// depose a later leader. That is safe, because reads confirm leadership with a majority and never use this lease.
+    async fn vote(&self, ballot: BallotV1) -> Result<VoteResponse<Types>, RaftError<Types>> {
+        let (raft, is_transfer) = (&self.0.local.raft, ballot.is_transfer());
+        let mut request = VoteRequest::from(ballot);
+        if is_transfer {
+            request.leadership_transfer_from = Some(raft.with_raft_state(|state| *state.vote_ref()).await?);
+        }
+        raft.vote(request).await
+    }
+
     /// Redirects the peer to the leader.
     fn not_leader(&self) -> Response {
         Response::NotLeader(self.0.local.leader_hint())

@@ -18,7 +18,7 @@ use tokio::sync::watch;
 const SNAPSHOT_ROOM_MIN: u64 = 1 << 20;
 
 /// openraft's snapshot type with this crate's parameters.
-type RaftSnapshot = Snapshot<raft_types::LeaderId, u64, raft_types::Peer, SnapshotFile>;
+type RaftSnapshot = Snapshot<raft_types::LeaderId, raft_types::Membership, SnapshotFile>;
 
 /// The replicated state and its snapshot directory.
 #[derive(Clone, Debug)]

@@ -7,9 +7,7 @@ use crate::raft_types::{self, Types};
 use crate::replicated_state::Fingerprint;
 use crate::trust::{PeerAddress, PublicKey};
 use bytes::Bytes;
-use openraft::raft::{
-    AppendEntriesRequest, StreamAppendError, StreamAppendResult, VoteRequest, VoteResponse,
-};
+use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult, VoteRequest, VoteResponse};
 use quorate_domain::{LogTime, NodeId, Secret, Span};
 use quorate_membership::internal::Condition;
 use quorate_membership::{DiskUse, LeaderView, NodeStarted, Profile, Rejection, StorageId, TokenId, Unfit};
@@ -243,22 +241,23 @@ impl TryFrom<AppendV1> for AppendEntriesRequest<Types> {
     }
 }
 
-impl From<StreamAppendResult<Types>> for AppendedV1 {
-    fn from(result: StreamAppendResult<Types>) -> Self {
+impl From<AppendResult<Types>> for AppendedV1 {
+    fn from(result: AppendResult<Types>) -> Self {
         match result {
             Ok(matching) => Self::Matching(matching.as_ref().map(Into::into)),
-            Err(StreamAppendError::Conflict(at)) => Self::Conflict((&at).into()),
-            Err(StreamAppendError::HigherVote(vote)) => Self::HigherVote((&vote).into()),
+            // The wire format has no hint, so the leader finds the common prefix by binary search.
+            Err(AppendError::Conflict { log_id: at, hint: _ }) => Self::Conflict((&at).into()),
+            Err(AppendError::HigherVote(vote)) => Self::HigherVote((&vote).into()),
         }
     }
 }
 
-impl From<AppendedV1> for StreamAppendResult<Types> {
+impl From<AppendedV1> for AppendResult<Types> {
     fn from(appended: AppendedV1) -> Self {
         match appended {
             AppendedV1::Matching(matching) => Ok(matching.map(Into::into)),
-            AppendedV1::Conflict(at) => Err(StreamAppendError::Conflict(at.into())),
-            AppendedV1::HigherVote(vote) => Err(StreamAppendError::HigherVote(vote.into())),
+            AppendedV1::Conflict(at) => Err(AppendError::Conflict { log_id: at.into(), hint: None }),
+            AppendedV1::HigherVote(vote) => Err(AppendError::HigherVote(vote.into())),
         }
     }
 }
@@ -268,16 +267,21 @@ impl From<&VoteRequest<Types>> for BallotV1 {
         Self {
             vote: (&request.vote).into(),
             last: request.last_log_id.as_ref().map(Into::into),
-            transfer: request.leadership_transfer,
+            transfer: request.leadership_transfer_from.is_some(),
         }
+    }
+}
+
+impl BallotV1 {
+    /// Returns whether the candidate stands because its leader has handed over to it.
+    pub(crate) const fn is_transfer(&self) -> bool {
+        self.transfer
     }
 }
 
 impl From<BallotV1> for VoteRequest<Types> {
     fn from(ballot: BallotV1) -> Self {
-        let mut request = Self::new(ballot.vote.into(), ballot.last.map(Into::into));
-        request.leadership_transfer = ballot.transfer;
-        request
+        Self::new(ballot.vote.into(), ballot.last.map(Into::into))
     }
 }
 

@@ -11,8 +11,8 @@ use openraft::alias::SnapshotOf;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::RPCOption;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderError,
-    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderError, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{RaftNetworkFactory, RaftNetworkV2};
 use quorate_domain::NodeId;
@@ -91,7 +91,7 @@ fn unexpected(response: &Response) -> Failure {
     Failure::Network(NetworkError::from_string(format!("unexpected response: {response:?}")))
 }
 
-fn appended(response: Result<Response, LinkError>) -> Result<StreamAppendResult<Types>, Failure> {
+fn appended(response: Result<Response, LinkError>) -> Result<AppendResult<Types>, Failure> {
     let response = response?;
     let Response::Append(appended) = response else { return Err(unexpected(&response)) };
     Ok(appended.into())
@@ -113,12 +113,14 @@ impl PeerLane {
         lane: Lane,
         stream: u64,
         request: AppendEntriesRequest<Types>,
-    ) -> impl Future<Output = Result<StreamAppendResult<Types>, Failure>> {
+    ) -> impl Future<Output = Result<AppendResult<Types>, Failure>> {
         let node = link.node();
+        // openraft sends no further heartbeat to a follower until the last one has ended.
+        let within = if lane == Lane::Control { REQUEST_TIMEOUT_MIN } else { APPEND_TIMEOUT };
         let sent = link.send(lane, &Request::Append { stream, append: (&request).into() }).await;
         async move {
-            let response = tokio::time::timeout(APPEND_TIMEOUT, sent?).await;
-            let response = response.map_err(|_| LinkError::TimedOut { node, within: APPEND_TIMEOUT })?;
+            let response = tokio::time::timeout(within, sent?).await;
+            let response = response.map_err(|_| LinkError::TimedOut { node, within })?;
             appended(response.unwrap_or(Err(LinkError::Broken { node })))
         }
     }
@@ -161,9 +163,8 @@ impl RaftNetworkV2<Types> for PeerLane {
         &mut self,
         request: AppendEntriesRequest<Types>,
         _option: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, Failure> {
-        let response = Self::append(self.link.clone(), self.lane, 0, request).await;
-        Ok(response.await?.into())
+    ) -> Result<AppendResult<Types>, Failure> {
+        Self::append(self.link.clone(), self.lane, 0, request).await.await
     }
 
     fn stream_append<'s, S>(
@@ -172,7 +173,7 @@ impl RaftNetworkV2<Types> for PeerLane {
         _option: RPCOption,
     ) -> openraft::base::BoxFuture<
         's,
-        Result<openraft::base::BoxStream<'s, Result<StreamAppendResult<Types>, Failure>>, Failure>,
+        Result<openraft::base::BoxStream<'s, Result<AppendResult<Types>, Failure>>, Failure>,
     >
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,

@@ -223,7 +223,7 @@ fn tls_configs(keys: KeyMaterial, clock: &Arc<dyn Clock>) -> Result<TlsConfigs, 
 }
 
 pub(super) fn provider() -> Arc<CryptoProvider> {
-    Arc::new(rustls::crypto::ring::default_provider())
+    Arc::new(quorate_tls::internal::crypto_provider())
 }
 
 fn write(disk: &dyn Disk, dir: &Path, keys: &KeyMaterial) -> Result<(), StoreError> {

@@ -141,9 +141,8 @@ impl BatchBudgets {
         parts.into_iter().for_each(|part| all.join(part.take()));
         let is_complete = all.taken().count() == shared.len() + of_end_users.len();
         // The wallet skips a budget that it knows to be deleted, and another may have replaced it.
-        Ok(Some(Unsent::new(&node.funds, all))
-            .filter(|_| is_complete)
-            .ok_or(RequestError::QuotaUnavailable)?)
+        let unsent = Unsent::new(&node.funds, all);
+        Ok(is_complete.then_some(unsent).ok_or(RequestError::QuotaUnavailable)?)
     }
 
     /// Adds the batch's groups to its job, and returns the table of its lines.

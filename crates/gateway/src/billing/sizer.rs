@@ -173,7 +173,7 @@ impl Sizer {
     ///
     /// Grants count as left wherever they are, since the ledger recalls them. Reservations on other nodes are
     /// not known here. An error only makes a share too large or too small: the wallet still reserves exactly.
-    pub(super) fn balances(&self, budgets: &[Charge]) -> Option<SmallVec<[Balance; 4]>> {
+    pub(super) fn balances(&self, budgets: &[Charge]) -> Option<SmallVec<Balance, 4>> {
         let mut bounded = budgets
             .iter()
             .filter(|charge| charge.reserve == Reserve::Bound && counts_usage(charge))

@@ -104,7 +104,7 @@ impl Contents {
     }
 
     fn configure(&self) -> Result<Arc<ServerConfig>, String> {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(quorate_tls::internal::crypto_provider());
         let mut verifier = WebPkiClientVerifier::no_client_auth();
         if let Some(authorities) = &self.client_authorities {
             let mut roots = RootCertStore::empty();

@@ -29,7 +29,7 @@ pub(crate) struct BudgetTable {
     by_subject: ChunkedMap<Subject, Ids>,
 }
 
-type Ids = SmallVec<[BudgetId; 2]>;
+type Ids = SmallVec<BudgetId, 2>;
 
 impl BudgetTable {
     pub(crate) fn get(&self, id: &BudgetId) -> Option<&Budget> {
@@ -109,7 +109,7 @@ impl BudgetTable {
 
     /// Returns a subject's budgets, followed by those that it has on single routes.
     pub(crate) fn on_any_route(&self, subject: &Subject) -> impl Iterator<Item = (BudgetId, &Budget)> {
-        let mut ids = Ids::from_slice(self.of_subject(subject));
+        let mut ids = Ids::from(self.of_subject(subject));
         if let Some(first) = subject.on_route(&FIRST_ROUTE) {
             let on_routes =
                 self.by_subject.iter_from(&first).take_while(|(it, _)| it.split_route().0 == *subject);

@@ -22,7 +22,7 @@ const HANDOVER_BACKOFF: Duration = Duration::from_millis(500);
 impl ClusterRecords {
     /// Keeps copying new totals to the other members, until the future is dropped.
     pub async fn copy_totals(self: Arc<Self>) {
-        for round in 1_u64.. {
+        for round in 1..=u64::MAX {
             if round % ROUNDS_PER_LISTING == 0 {
                 self.peer_files.lock().await.clear();
                 // By the clock, so that a restart does not begin with the same files again.

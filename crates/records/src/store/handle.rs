@@ -177,7 +177,7 @@ impl Store {
 
     /// Writes what is queued, until the future is dropped.
     pub async fn run(self: Arc<Self>) {
-        for round in 1_u64.. {
+        for round in 1..=u64::MAX {
             let mut interval = std::pin::pin!(tokio::time::sleep(WRITE_INTERVAL));
             while let Either::Right(_) = select(&mut interval, std::pin::pin!(self.filling.notified())).await
             {

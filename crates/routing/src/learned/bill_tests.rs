@@ -107,7 +107,7 @@ impl Route {
             )
             .with(TokenClass::Output, Tokens::new(self.outputs[target]));
         let (prices, usage) = (&self.prices[target], &usage);
-        let (bill, usage) = (price(prices, usage), Some(usage).filter(|_| self.reports_usage));
+        let (bill, usage) = (price(prices, usage), self.reports_usage.then_some(usage));
         let served = Served { target: Some(target), prices, usage, billed: bill as i64, is_shadow: false };
         let saving = step.saving(&costs, &served);
         if is_routed {

@@ -89,7 +89,6 @@ pub fn run_command_line<S: Simulator>(mut simulator: S) -> ExitCode {
 }
 
 /// Prints the last line of a single run, which is its violation or else `summary`. Returns the exit code.
-#[must_use]
 pub fn print_verdict(violation: Option<&Violation>, summary: &str) -> ExitCode {
     let Some(Violation { id, what }) = violation else {
         println!("held: {summary}");

@@ -156,7 +156,7 @@ impl Slot {
                     self.connection.streams_max().filter(|_| !is_first).map_or(usize::MAX, |it| it.max(1));
                 let leave = |n_slots: usize| (n_slots > limit).then(|| n_slots - 1);
                 self.is_counted =
-                    self.connection.n_slots.fetch_update(Ordering::AcqRel, Ordering::Acquire, leave).is_err();
+                    self.connection.n_slots.try_update(Ordering::AcqRel, Ordering::Acquire, leave).is_err();
                 Ok(self.is_counted)
             }
         }

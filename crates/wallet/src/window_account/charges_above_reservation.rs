@@ -12,7 +12,7 @@ impl Account {
     pub(super) fn add_overrun(&self, by: Amount) -> Amount {
         let sum = |known: u64| Some(known.saturating_add(by.get()));
         // The closure never returns `None`, so the update always succeeds.
-        let (Ok(known) | Err(known)) = self.overrun.fetch_update(Ordering::AcqRel, Ordering::Acquire, sum);
+        let (Ok(known) | Err(known)) = self.overrun.try_update(Ordering::AcqRel, Ordering::Acquire, sum);
         Amount::new(known).saturating_add(by)
     }
 

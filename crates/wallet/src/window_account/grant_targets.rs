@@ -96,8 +96,7 @@ impl Account {
         let rest = surplus.saturating_sub(unmarked).get();
         // Requests may have taken some of the headroom meanwhile.
         let lower = |headroom: u64| Some(headroom.saturating_sub(rest));
-        let (Ok(before) | Err(before)) =
-            self.headroom.fetch_update(Ordering::AcqRel, Ordering::Acquire, lower);
+        let (Ok(before) | Err(before)) = self.headroom.try_update(Ordering::AcqRel, Ordering::Acquire, lower);
         let marked = Amount::new(before.min(rest));
         balances.watermark = balances.watermark.saturating_sub(marked);
         balances.returned = balances.returned.saturating_add(unmarked).saturating_add(marked);

@@ -4,12 +4,13 @@
 //! response only as a confirmation of its term, and never as progress of the log. The stored vote is enough for
 //! that, as `tests/revocation_bound/heartbeat_round.rs` in the `lease` crate shows.
 
+use crate::raft_runtime::Runtime;
 use crate::raft_types::Types;
 use crate::replica::shared_raft_handles::LocalNode;
 use crate::store::LogStore;
 use crate::transport::{AppendV1, Response};
-use futures_util::StreamExt as _;
-use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
+use openraft::AsyncRuntime as _;
+use openraft::raft::{AppendEntriesRequest, AppendResult};
 use std::time::Duration;
 
 /// How long openraft has to respond by itself. It reports a conflict at once, and the leader should learn of it.
@@ -22,17 +23,18 @@ pub(crate) async fn respond(local: &LocalNode, log: &LogStore, append: AppendV1)
         return Response::Failed("an entry cannot be read".to_owned());
     };
     let is_empty = request.entries.is_empty();
-    let confirmed: StreamAppendResult<Types> = Ok(request.prev_log_id);
-    // Raft gets the heartbeat even if this stream is dropped.
-    let mut results = std::pin::pin!(local.raft.stream_append(futures_util::stream::iter([request])));
-    let result = match tokio::time::timeout(RAFT_TIMEOUT, results.next()).await {
+    let confirmed: AppendResult<Types> = Ok(request.prev_log_id);
+    // A task gives Raft the heartbeat even after this function has returned. It ends when Raft responds or stops.
+    let raft = local.raft.clone();
+    let mut append = Runtime::spawn(async move { raft.append_entries(request).await });
+    let result = match tokio::time::timeout(RAFT_TIMEOUT, &mut append).await {
         Ok(result) => result,
-        Err(_) if is_empty && log.has_voted_for(leader) => Some(Ok(confirmed)),
-        Err(_) => results.next().await,
+        Err(_) if is_empty && log.has_voted_for(leader) => Ok(Ok(confirmed)),
+        Err(_) => append.await,
     };
     match result {
-        Some(Ok(result)) => Response::Append(result.into()),
-        Some(Err(fatal)) => Response::Failed(fatal.to_string()),
-        None => Response::Failed("raft has stopped".to_owned()),
+        Ok(Ok(result)) => Response::Append(result.into()),
+        Ok(Err(fatal)) => Response::Failed(fatal.to_string()),
+        Err(_) => Response::Failed("raft has stopped".to_owned()),
     }
 }

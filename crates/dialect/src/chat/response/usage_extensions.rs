@@ -175,7 +175,7 @@ impl StatedCost<'_> {
     pub(super) fn total(&self) -> (CostField, Option<NanoUsd>) {
         if let Some(ticks) = self.ticks {
             let cost = NanoUsd::new(ticks.div_ceil(TICKS_PER_NANO_USD));
-            return (CostField::Ticks, Some(cost).filter(|_| Some(cost) <= nano_usd(STATED_USD_MAX)));
+            return (CostField::Ticks, (Some(cost) <= nano_usd(STATED_USD_MAX)).then_some(cost));
         }
         match self.estimated {
             Some(estimated) => (CostField::Estimated, dollars(estimated).and_then(nano_usd)),

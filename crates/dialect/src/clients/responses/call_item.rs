@@ -50,7 +50,7 @@ impl CallItem {
                 Payload::ToolSearch { execution: "client", arguments: arguments_object(&arguments) },
             ),
         };
-        let name = Some(tool.name).filter(|_| tool.call_form != CallForm::ToolSearch);
+        let name = (tool.call_form != CallForm::ToolSearch).then_some(tool.name);
         Self { kind, id, call_id, name, namespace: tool.namespace, payload, status }
     }
 }

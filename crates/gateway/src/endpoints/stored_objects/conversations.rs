@@ -86,7 +86,7 @@ async fn serve_call(services: Arc<Services>, ids: Ids, request: Request) -> Resp
         }
         let call = ProviderCall::new(if is_read { Method::GET } else { Method::DELETE }, path);
         // The deletion of a compaction can bring back the items that it replaced.
-        let changed = Some(&conversation).filter(|_| !is_read && ids.item.is_some());
+        let changed = (!is_read && ids.item.is_some()).then_some(&conversation);
         let response =
             with_claim(request, changed, Box::pin(call.send(request, &conversation.provider))).await?;
         let sealer = request.sealer(&conversation.provider);

@@ -22,7 +22,7 @@ const MILLION: u64 = 1_000_000;
 /// What a record is built from. It is usually one allocation, so the request's others are freed while they are
 /// still in the CPU's cache.
 pub(super) struct FinishedRequest {
-    request_id: SmallVec<[u8; 40]>,
+    request_id: SmallVec<u8, 40>,
     route: Option<Name>,
     number: u64,
     record_kind: RecordKind,
@@ -45,9 +45,9 @@ pub(super) struct FinishedRequest {
     credential: Option<usize>,
     job: Option<JobId>,
     owner: Option<Owner>,
-    attempts: SmallVec<[AttemptSummary; 1]>,
+    attempts: SmallVec<AttemptSummary, 1>,
     charged: Charged,
-    charges: SmallVec<[ReceiptLine; 5]>,
+    charges: SmallVec<ReceiptLine, 5>,
 }
 
 struct Owner {
@@ -72,7 +72,7 @@ impl FinishedRequest {
             attribution: exchange.attribution.take(),
         });
         Self {
-            request_id: SmallVec::from_slice(exchange.label.request().as_bytes()),
+            request_id: SmallVec::from(exchange.label.request().as_bytes()),
             route: exchange.label.route.take(),
             number: exchange.number,
             record_kind: match (exchange.is_shadow, exchange.is_child) {
@@ -104,7 +104,9 @@ impl FinishedRequest {
             owner,
             attempts: exchange.attempts.drain(..).collect(),
             charged: exchange.charged,
-            charges: SmallVec::from_slice(&exchange.receipt.as_ref().map(Receipt::take).unwrap_or_default()),
+            charges: SmallVec::from(
+                exchange.receipt.as_ref().map(Receipt::take).unwrap_or_default().as_slice(),
+            ),
         }
     }
 

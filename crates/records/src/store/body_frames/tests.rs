@@ -87,7 +87,7 @@ proptest! {
         for (id, bodies) in (0..).zip(&expected) {
             prop_assert_eq!(&Decoder::new(&file).find(id).unwrap().unwrap(), bodies);
             let kept = Decoder::new(&rest).find(id).map(Result::unwrap);
-            prop_assert_eq!(kept.as_ref(), Some(bodies).filter(|_| !erased.contains(&id)));
+            prop_assert_eq!(kept.as_ref(), (!erased.contains(&id)).then_some(bodies));
         }
     }
 }
