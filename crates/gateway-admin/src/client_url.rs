@@ -21,7 +21,7 @@ impl ClientUrl {
     /// Returns the URL without `/v1`. A port that listens on all addresses takes the admin request's host.
     pub(crate) fn for_request(&self, parts: &Parts) -> String {
         if let Some(url) = self.configured.as_ref().map(BaseUrl::as_str) {
-            return url.strip_suffix("/v1").unwrap_or(url).to_owned();
+            return url.trim_suffix("/v1").to_owned();
         }
         let scheme = if self.is_tls { "https" } else { "http" };
         if !self.listener.ip().is_unspecified() {

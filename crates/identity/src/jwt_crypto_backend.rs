@@ -50,7 +50,7 @@ impl Verifier<Vec<u8>> for PublicKey {
     fn verify(&self, message: &[u8], signature: &Vec<u8>) -> Result<(), Error> {
         let verified = if let DecodingKeyKind::RsaModulusExponent { n, e } = self.1.kind() {
             // Some providers publish the modulus with a sign byte, which `ring` rejects.
-            let key = RsaPublicKeyComponents { n: n.strip_prefix(&[0]).unwrap_or(n), e };
+            let key = RsaPublicKeyComponents { n: n.trim_prefix(&[0]), e };
             RSA.iter().find(|it| it.0 == self.0).map(|it| key.verify(it.1, message, signature))
         } else {
             let curve = CURVES.iter().find(|it| it.0 == self.0).zip(self.1.try_get_as_bytes().ok());

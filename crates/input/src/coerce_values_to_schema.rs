@@ -197,7 +197,7 @@ fn string(text: &str, path: &str, field: &str) -> Result<String, String> {
 /// Keeps another tool's reference to a variable from being sent as the secret. The error does not repeat the text.
 fn reference(text: &str) -> Result<String, String> {
     let between = |(start, end)| {
-        let name = text.trim().strip_prefix(start)?.strip_suffix(end)?;
+        let name = text.trim().strip_circumfix(start, end)?;
         (!name.is_empty() && name.bytes().all(|it| it.is_ascii_alphanumeric() || it == b'_')).then_some(name)
     };
     if let Some(name) = [("os.environ/", ""), ("${", "}")].into_iter().find_map(between) {

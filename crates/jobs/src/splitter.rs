@@ -88,7 +88,7 @@ impl Splitter {
             let Some((token, bytes)) = self.lexer.take(rest) else { break };
             if self.list_depth.is_some() && token != Token::Close {
                 let is_separator = bytes.iter().all(|byte| *byte == b',' || byte.is_ascii_whitespace());
-                is_separator.then_some(()).ok_or(UnreadableResults)?;
+                is_separator.ok_or(UnreadableResults)?;
                 continue;
             }
             let opens_list = token == Token::Open

@@ -113,7 +113,7 @@ fn repair_schemas(tool: &mut Object<'_>, has_session: bool) -> Result<(), String
     } else {
         tool.remove("outputSchema");
     }
-    has_valid_properties.then_some(()).ok_or_else(|| "a property of inputSchema is not a schema".to_owned())
+    has_valid_properties.ok_or_else(|| "a property of inputSchema is not a schema".to_owned())
 }
 
 /// Spells out the schemas `true` and `false`. Returns whether each property is an object now.

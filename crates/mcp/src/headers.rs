@@ -86,7 +86,7 @@ fn mirrored(message: &Message) -> impl Iterator<Item = (HeaderName, &str)> {
 }
 
 fn base64_part(value: &[u8]) -> Option<&[u8]> {
-    value.strip_prefix(b"=?base64?")?.strip_suffix(b"?=")
+    value.strip_circumfix(b"=?base64?", b"?=")
 }
 
 fn matches(value: &HeaderValue, expected: &str) -> bool {

@@ -62,7 +62,7 @@ const IMAGE_FRAMING: u64 = 16;
 
 /// Returns the tokenizer of a model that OpenAI or Azure serves.
 pub(crate) fn tokenizer(vendor: &str, name: &str) -> Option<Tokenizer> {
-    let name = name.strip_prefix("ft:").unwrap_or(name);
+    let name = name.trim_prefix("ft:");
     let row = TOKENIZERS.iter().find(|(prefix, _)| name.starts_with(prefix));
     row.filter(|_| matches!(vendor, "openai" | "azure")).map(|(_, tokenizer)| *tokenizer)
 }

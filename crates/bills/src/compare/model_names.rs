@@ -180,7 +180,7 @@ fn segments(item: &str) -> impl Iterator<Item = &str> {
 fn fits(pattern: &str, text: &str) -> bool {
     let Some((start, rest)) = pattern.split_once('*') else { return pattern == text };
     let (middle, end) = rest.rsplit_once('*').unwrap_or(("", rest));
-    let inner = text.strip_prefix(start).and_then(|text| text.strip_suffix(end));
+    let inner = text.strip_circumfix(start, end);
     inner.is_some_and(|inner| {
         middle.split('*').try_fold(inner, |left, piece| Some(left.split_once(piece)?.1)).is_some()
     })

@@ -190,7 +190,7 @@ fn amount_column(
     let has_savings = names.iter().any(|name| name.starts_with("negotiatedsavings"));
     for base in AMOUNT.split_whitespace().chain(has_savings.then_some(LIST_AMOUNT)) {
         for (at, name) in names.iter().enumerate() {
-            let suffix = name.strip_prefix('x').unwrap_or(name).strip_prefix(base);
+            let suffix = name.trim_prefix('x').strip_prefix(base);
             candidates
                 .extend(suffix.map(|it| (at, it.strip_prefix("in").filter(|it| it.len() > 2).unwrap_or(it))));
         }

@@ -32,6 +32,6 @@ impl Catalog {
         let key = invitation.key.clone().into_key(now, self.revision);
         let works =
             has_inviter && self.is_active_user(&invitation.user) && self.check_usable(&key, now).is_ok();
-        works.then_some(()).ok_or(InvitationEnd::Stopped)
+        works.ok_or(InvitationEnd::Stopped)
     }
 }

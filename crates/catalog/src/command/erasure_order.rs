@@ -158,7 +158,7 @@ impl ErasureOrder {
         match before[head.len()..].trim_start_matches(['\'', '|']) {
             "" => !needs_kind || KINDS.iter().any(is_kind),
             start if self.erasure.is_end_user => {
-                let rest = start.strip_prefix("end-user:").unwrap_or(start);
+                let rest = start.trim_prefix("end-user:");
                 let is_own = |it: &str| matches!(it, "" | "-") || self.erasure.covers_organisation(Some(it));
                 rest.is_empty() || rest.strip_suffix('/').is_some_and(is_own)
             }

@@ -244,5 +244,5 @@ fn check_url(field: &str, url: &str) -> Result<(), String> {
 }
 
 fn ensure(holds: bool, problem: &str) -> Result<(), String> {
-    holds.then_some(()).ok_or_else(|| problem.to_owned())
+    holds.ok_or_else(|| problem.to_owned())
 }

@@ -33,7 +33,7 @@ impl MediaHost {
             Some((host, port)) => (host, Some(port.parse().map_err(|_| MediaHostError)?)),
             None => (&*text, None),
         };
-        if let Some(address) = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
+        if let Some(address) = host.strip_circumfix('[', ']') {
             let address: Ipv6Addr = address.parse().map_err(|_| MediaHostError)?;
             return Ok(Self { host: format!("[{address}]"), port });
         }
@@ -41,7 +41,7 @@ impl MediaHost {
             !label.is_empty()
                 && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
         };
-        let name = host.strip_prefix("*.").unwrap_or(host);
+        let name = host.trim_prefix("*.");
         let is_valid = host == "*" || (name.len() <= NAME_BYTES_MAX && name.split('.').all(is_label));
         is_valid.then(|| Self { host: host.to_owned(), port }).ok_or(MediaHostError)
     }

@@ -49,7 +49,7 @@ impl PassthroughPath {
         let fits = |(pattern, segment): (&str, &str)| match pattern.split_once('*') {
             None => pattern == segment,
             Some((before, after)) => {
-                let any = segment.strip_prefix(before).and_then(|rest| rest.strip_suffix(after));
+                let any = segment.strip_circumfix(before, after);
                 any.is_some_and(|any| !any.is_empty() && any != ".")
             }
         };

@@ -87,7 +87,7 @@ impl AgentRun {
                 CliError::Usage("set QUORATE_KEY to a client key that may delegate".to_owned())
             })?;
         let url = address::without_endpoint(&self.url);
-        let url = url.strip_suffix("/v1").unwrap_or(url);
+        let url = url.trim_suffix("/v1");
         let words = codex::through_gateway(&self.command, url)?;
         let mut signals = Signals::listen()?;
         let mut parent = Parent::new(url, Secret::new(secret.to_owned()), connection)?;

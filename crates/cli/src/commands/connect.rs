@@ -35,7 +35,7 @@ pub(crate) struct Connect {
 impl Connect {
     pub(crate) async fn run(self, connection: &Connection, output: &Output) -> Result<(), CliError> {
         let url = address::without_endpoint(&self.url);
-        let url = url.strip_suffix("/v1").unwrap_or(url);
+        let url = url.trim_suffix("/v1");
         let variable = |name| environment(name).ok().filter(|it| !it.is_empty()).map(PathBuf::from);
         let home = variable("HOME").ok_or_else(|| CliError::Usage("HOME is not set".to_owned()))?;
         let files = |token: &str| self.agent.files(&home, variable(self.agent.folder_variable()), url, token);

@@ -101,7 +101,7 @@ async fn finish(client: &Client, output: &Output, mut result: Value) -> Result<(
     let Erasure { label, complete, .. } = decode(&result["erasure"])?;
     output.sentence(&format!("the person is now {label} in records and totals"), &result);
     output.rows(&result["erasure"]["nodes"], NODE_COLUMNS);
-    complete.then_some(()).ok_or_else(|| CliError::Unhealthy {
+    complete.ok_or_else(|| CliError::Unhealthy {
         word: "pending",
         sentence: "some nodes still have the data, and erase it as soon as they can".to_owned(),
         next: "follow them with quorate erase --list".to_owned(),

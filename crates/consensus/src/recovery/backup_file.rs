@@ -126,7 +126,7 @@ impl Backup {
 pub(super) fn check_level(level: u32, dir: &Path) -> Result<(), StoreError> {
     let (found, supported) = (u64::from(level), u64::from(Levels::OURS.max));
     let newer = || StoreError::Newer { dir: dir.to_owned(), found, supported };
-    Levels::OURS.supports(level).then_some(()).ok_or_else(newer)
+    Levels::OURS.supports(level).ok_or_else(newer)
 }
 
 /// Checks the magic string, checksum and format version. Returns the content before the checksum, and the

@@ -66,7 +66,7 @@ pub(super) fn encode(text: &str) -> String {
 
 /// Decodes a JSON string with its quotes. Unlike a strict parser, it replaces lone surrogates.
 pub(super) fn decode(string: &str) -> Cow<'_, str> {
-    let Some(text) = string.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) else {
+    let Some(text) = string.strip_circumfix('"', '"') else {
         return unescape(string, true, false).0;
     };
     let Some(first) = memchr::memchr(b'\\', text.as_bytes()) else { return text.into() };

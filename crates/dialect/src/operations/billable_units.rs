@@ -184,7 +184,7 @@ fn frames(format: Option<&str>, frame_count: Option<&str>) -> Result<u32, Invali
 
 fn whole_number(field: &'static str, text: Option<&str>) -> Result<Option<u32>, InvalidRequest> {
     let text = text.map(str::trim).filter(|text| !text.is_empty());
-    let number = text.map(|text| text.strip_suffix(".0").unwrap_or(text).parse()).transpose();
+    let number = text.map(|text| text.trim_suffix(".0").parse()).transpose();
     number.map_err(|_| InvalidRequest::WrongType { field, expected: "a whole number" })
 }
 

@@ -117,7 +117,7 @@ fn mark_all_but_last(translated: &mut Vec<u8>, start: usize) {
 /// Appends the native event that is attached to a translated one, and returns it. It is empty if a later event
 /// carries it.
 pub(crate) fn extract_event<'a>(event: &[u8], into: &'a mut Vec<u8>) -> Option<&'a [u8]> {
-    let event = event.strip_prefix(PROGRESS_LINE).unwrap_or(event);
+    let event = event.trim_prefix(PROGRESS_LINE);
     let Some((first, second)) = lines_by_length(event) else { return extract_lines(event, into) };
     let start = into.len();
     into.extend_from_slice(first);

@@ -39,7 +39,7 @@ impl EventReader {
 
 impl ServerEvent {
     fn read(block: &[u8]) -> Self {
-        let block = block.strip_prefix(BYTE_ORDER_MARK).unwrap_or(block);
+        let block = block.trim_prefix(BYTE_ORDER_MARK);
         let last = |name: &[u8]| str::from_utf8(lines(block).filter_map(|it| field(it, name)).last()?).ok();
         // Clients ignore events of other types, such as pings.
         let is_message = matches!(last(b"event"), None | Some("" | "message"));

@@ -98,7 +98,7 @@ pub(crate) fn text(string: &[u8]) -> Cow<'_, str> {
 /// Returns the content of a value if it is a string without escapes.
 #[inline]
 fn plain_text(value: &str) -> Option<&str> {
-    let inner = value.strip_prefix('"')?.strip_suffix('"')?;
+    let inner = value.strip_circumfix('"', '"')?;
     let bytes = inner.as_bytes();
     // A call of `memchr` costs more than a name has bytes.
     let is_plain =

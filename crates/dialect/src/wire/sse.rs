@@ -127,7 +127,7 @@ pub(crate) struct Event<'a> {
 impl<'a> Event<'a> {
     pub(crate) fn read(block: &'a [u8]) -> Self {
         let mut event = Self::default();
-        lines(block.strip_prefix(BYTE_ORDER_MARK).unwrap_or(block)).for_each(|line| event.read_line(line));
+        lines(block.trim_prefix(BYTE_ORDER_MARK)).for_each(|line| event.read_line(line));
         event
     }
 
@@ -191,7 +191,7 @@ pub(super) fn field<'a>(line: &'a [u8], name: &[u8]) -> Option<&'a [u8]> {
         return Some(rest);
     }
     let value = rest.strip_prefix(b":")?;
-    Some(value.strip_prefix(b" ").unwrap_or(value))
+    Some(value.trim_prefix(b" "))
 }
 
 /// Writes an event with `data` serialised as JSON.

@@ -20,7 +20,7 @@ impl Embedder {
         if let Some(call) = path.strip_prefix("/v1/models/") {
             return Some((Self::Vertex, call.strip_suffix(":predict")?.to_owned()));
         }
-        let model = path.strip_prefix("/v1/model/")?.strip_suffix("/invoke")?.replace("%3A", ":");
+        let model = path.strip_circumfix("/v1/model/", "/invoke")?.replace("%3A", ":");
         Some((if model.contains("titan") { Self::Titan } else { Self::Cohere }, model))
     }
 

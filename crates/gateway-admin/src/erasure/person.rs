@@ -74,7 +74,7 @@ impl Person {
                 || catalog.organisation(scope).is_some()
                 || found.contains(scope)
                 || self.home(catalog).as_ref() == Some(scope);
-            return exists.then_some(()).ok_or_else(|| AdminError::Missing(format!("organisation {scope}")));
+            return exists.ok_or_else(|| AdminError::Missing(format!("organisation {scope}")));
         }
         let mut places = found.clone();
         if !self.is_end_user {

@@ -102,7 +102,7 @@ impl Parameters {
 
 /// Returns the parameters in braces.
 pub(super) fn of_path(path: &str, schemas: &mut SchemaGenerator) -> Vec<Value> {
-    let names = path.split('/').filter_map(|segment| segment.strip_prefix('{')?.strip_suffix('}'));
+    let names = path.split('/').filter_map(|segment| segment.strip_circumfix('{', '}'));
     let render = |name: &str| {
         let schema = match name {
             "id" => schemas.subschema_for::<u64>(),

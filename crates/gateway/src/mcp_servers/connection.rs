@@ -160,7 +160,7 @@ impl McpSettings {
     /// Returns the URL at which a request's client reaches the client port.
     pub(crate) fn base_url(&self, head: &Parts) -> String {
         if let Some(url) = self.client_url.as_ref().map(BaseUrl::as_str) {
-            return url.strip_suffix("/v1").unwrap_or(url).to_owned();
+            return url.trim_suffix("/v1").to_owned();
         }
         let host =
             head.uri.authority().cloned().or_else(|| head.headers.get(HOST)?.as_bytes().try_into().ok());

@@ -65,7 +65,7 @@ impl IdempotencyKey {
 /// Strips the quotes that the IETF draft requires and that Stripe and many clients leave out.
 fn text(value: &HeaderValue) -> Result<&str, NotExecuted> {
     let text = value.to_str().map_err(|_| NotExecuted::InvalidKey)?.trim();
-    let text = text.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(text);
+    let text = text.strip_circumfix('"', '"').unwrap_or(text);
     if (1..=LENGTH_MAX).contains(&text.len()) { Ok(text) } else { Err(NotExecuted::InvalidKey) }
 }
 

@@ -69,10 +69,10 @@ impl CorsOrigins {
 fn normalise(entry: &str) -> Option<String> {
     let entry = entry.trim().to_ascii_lowercase();
     let (scheme, host) = entry.split_once("://")?;
-    let host = host.strip_suffix('/').unwrap_or(host);
+    let host = host.trim_suffix('/');
     let host = match scheme {
-        "http" => host.strip_suffix(":80").unwrap_or(host),
-        "https" => host.strip_suffix(":443").unwrap_or(host),
+        "http" => host.trim_suffix(":80"),
+        "https" => host.trim_suffix(":443"),
         _ => host,
     };
     let is_made_of = |text: &str, marks: &[u8]| {

@@ -85,8 +85,8 @@ fn stands_alone(input: Input<'_>, at: usize, end: usize) -> Decided<bool> {
         let is_in_row = matches!((earlier, before, after), (1.., 1.., 1..) | (4, 4, _) | (_, 4, 4));
         return Ok(!is_joined && (!is_in_row || follows_card(input, at)));
     }
-    let is_other = ends_with_word(words, OTHER_NAMES)
-        && gap.strip_prefix(b"64").unwrap_or(gap).iter().all(|it| b" \"':=".contains(it));
+    let is_other =
+        ends_with_word(words, OTHER_NAMES) && gap.trim_prefix(b"64").iter().all(|it| b" \"':=".contains(it));
     // In a list of cards, the neighbours pass the checksum too.
     let is_gap = |byte: u8| b" ,\r\n".contains(&byte);
     let is_constant =

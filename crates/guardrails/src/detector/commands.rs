@@ -38,7 +38,7 @@ pub(super) fn runs(command: &[u8], programs: &[&str]) -> bool {
     };
     let ends = (1..=command.len()).filter(|end| command.get(*end).is_none_or(u8::is_ascii_whitespace));
     ends.map(|end| split_run(&command[..end], |byte| byte == b'"').0)
-        .map(|head| head.strip_suffix(b".exe").unwrap_or(head))
+        .map(|head| head.trim_suffix(b".exe"))
         .filter(|head| head.last().is_some_and(u8::is_ascii_alphanumeric))
         .any(|head| programs.iter().any(|program| is_program(head, program)))
 }

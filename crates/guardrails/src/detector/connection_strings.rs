@@ -134,7 +134,7 @@ pub(super) fn netrc(input: Input<'_>, at: usize) -> Decided<Option<Match>> {
         .filter(|it| !matches!(*it, b"" | b"n"));
     // The letter of an escaped line break may come before a keyword.
     let is = |word: Option<&[u8]>, keyword: &str| {
-        word.is_some_and(|it| it.strip_prefix(b"n").unwrap_or(it) == keyword.as_bytes())
+        word.is_some_and(|it| it.trim_prefix(b"n") == keyword.as_bytes())
     };
     let [value, keyword, earlier, first] = std::array::from_fn(|_| words.next());
     let is_entry = (is(keyword, "login") && (is(first, "machine") || is(earlier, "default")))

@@ -131,7 +131,7 @@ fn vertex(name: &str) -> Result<&str, String> {
                 .to_owned(),
         );
     }
-    Ok(name.strip_prefix("gemini/").unwrap_or(name))
+    Ok(name.trim_prefix("gemini/"))
 }
 
 #[cfg(test)]

@@ -185,7 +185,7 @@ fn add_auth(entry: &mut Section<'_>, auth_type: &str, server: &mut Value) -> Res
         return Ok(());
     };
     let value = value.strip_prefix(scheme).unwrap_or(&value);
-    match (scheme, value.strip_prefix("${env:").and_then(|it| it.strip_suffix('}'))) {
+    match (scheme, value.strip_circumfix("${env:", '}')) {
         ("Bearer ", _) if header == "authorization" => server["credential"] = json!(value),
         ("Basic ", None) if value.contains(':') => {
             server["headers"][header] = json!(format!("Basic {}", BASE64_STANDARD.encode(value)));

@@ -16,7 +16,7 @@ pub(super) fn route<'a>(
     provider: &Value,
     entry: &Section<'_>,
 ) -> Result<(Value, &'a str), String> {
-    if [name, upstream].iter().any(|it| it.strip_suffix('*').unwrap_or(it).contains('*')) {
+    if [name, upstream].iter().any(|it| it.trim_suffix('*').contains('*')) {
         return Err("a wildcard must be at the end of a name, as in openai/*".to_owned());
     }
     let parse = |name| Name::parse_route(name).map_err(|error| error.to_string());

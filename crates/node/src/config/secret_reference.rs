@@ -40,8 +40,7 @@ pub fn environment(name: &str) -> Result<String, ReferenceError> {
 /// # Errors
 /// The text is not a reference, or the variable or file cannot be read.
 pub fn resolve(text: &str) -> Result<Secret<String>, ReferenceError> {
-    let inner =
-        text.strip_prefix("${").and_then(|rest| rest.strip_suffix('}')).ok_or(ReferenceError::Unknown)?;
+    let inner = text.strip_circumfix("${", '}').ok_or(ReferenceError::Unknown)?;
     match inner.split_once(':') {
         Some(("env", name)) => environment(name).map(Secret::new),
         Some(("file", path)) => read(path),

@@ -10,9 +10,8 @@ use std::sync::atomic::Ordering;
 impl Account {
     /// Adds overrun and returns the new total. The total saturates instead of wrapping.
     pub(super) fn add_overrun(&self, by: Amount) -> Amount {
-        let sum = |known: u64| Some(known.saturating_add(by.get()));
-        // The closure never returns `None`, so the update always succeeds.
-        let (Ok(known) | Err(known)) = self.overrun.try_update(Ordering::AcqRel, Ordering::Acquire, sum);
+        let sum = |known: u64| known.saturating_add(by.get());
+        let known = self.overrun.update(Ordering::AcqRel, Ordering::Acquire, sum);
         Amount::new(known).saturating_add(by)
     }
 

@@ -51,8 +51,7 @@ impl Index {
     /// Parses each crate that has a file `crates/NAME/src/lib.rs`.
     pub(super) fn of(files: &Files) -> Result<Self> {
         let mut index = Self::default();
-        let crates =
-            files.keys().filter_map(|path| path.strip_prefix("crates/")?.strip_suffix("/src/lib.rs"));
+        let crates = files.keys().filter_map(|path| path.strip_circumfix("crates/", "/src/lib.rs"));
         for name in crates.filter(|name| !name.contains('/')) {
             let root = format!("quorate_{}", name.replace('-', "_"));
             index.add(&root, parse(&root, files)?.items, files)?;

@@ -40,7 +40,7 @@ impl<'a> MediaContent<'a> {
         let is_label = |name: &str| LABELS.split(' ').any(|label| is_google_name(name, label));
         let mut sources = part.fields().filter(|(name, value)| !value.is_null() && !is_label(name));
         let (Some((name, value)), None) = (sources.next(), sources.next()) else { return Self::Linked };
-        let Some(text) = value.raw().strip_prefix('"').and_then(|it| it.strip_suffix('"')) else {
+        let Some(text) = value.raw().strip_circumfix('"', '"') else {
             return Self::of(value);
         };
         match (&*name, text.strip_prefix("data:").and_then(|url| url.split_once(','))) {

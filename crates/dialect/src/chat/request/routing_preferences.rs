@@ -41,7 +41,7 @@ fn remove_fields(object: &str, values: &[Range<usize>]) -> String {
         let rest = rest.strip_prefix(',').unwrap_or_else(|| {
             // This was the last field, so remove the comma before it.
             let before = kept.trim_ascii_end();
-            kept.truncate(before.strip_suffix(',').unwrap_or(before).len());
+            kept.truncate(before.trim_suffix(',').len());
             rest
         });
         at = object.len() - rest.len();

@@ -40,7 +40,7 @@ impl Choice<'_> {
     }
 
     fn finish_reason(&self) -> Option<&str> {
-        self.finish_reason?.get().strip_prefix('"')?.strip_suffix('"')
+        self.finish_reason?.get().strip_circumfix('"', '"')
     }
 
     fn has_no_content(&self) -> bool {

@@ -231,7 +231,7 @@ pub(super) fn read_tier(value: &RawValue) -> ServiceTier {
 }
 
 fn unquoted(value: &RawValue) -> Option<&str> {
-    value.get().strip_prefix('"')?.strip_suffix('"')
+    value.get().strip_circumfix('"', '"')
 }
 
 impl ReportedUsage {

@@ -172,7 +172,7 @@ fn items_of(input: Node<'_>) -> Option<String> {
     if raw.starts_with('"') {
         return Some(format!(r#"{{"type":"message","role":"user","content":{raw}}}"#));
     }
-    Some(raw.strip_prefix('[')?.strip_suffix(']')?.trim().to_owned())
+    Some(raw.strip_circumfix('[', ']')?.trim().to_owned())
 }
 
 fn is_lane(id: &str) -> bool {

@@ -61,7 +61,7 @@ pub async fn hold_job(
     headers: &HeaderMap,
 ) -> Result<HeldJob, RequestError> {
     let has_lease = || node.replica.lease().is_fresh(node.now());
-    let check = || has_lease().then_some(()).ok_or(RequestError::QuotaUnavailable);
+    let check = || has_lease().ok_or(RequestError::QuotaUnavailable);
     wait_with_reservation(node, headers, check).await?;
     let deadline = outage_deadline(node, headers);
     let opened = node.funds.open_job_through_outage(reservation, owner_and_details, lifetime, deadline).await;

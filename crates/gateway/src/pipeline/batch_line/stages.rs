@@ -252,7 +252,7 @@ fn check_end_user(keys: &Keys, request: &Admitted, body: &[u8]) -> Result<(), Re
         named.as_deref(),
         own.route.clone(),
     )? == *own;
-    is_kept.then_some(()).ok_or(RequestError::Unsupported(
+    is_kept.ok_or(RequestError::Unsupported(
         "its route's parameters remove its end user from the stored file; name the end user in x-quorate-end-user, for the upload and for the batch",
     ))
 }
