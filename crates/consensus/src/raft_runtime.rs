@@ -11,7 +11,7 @@ use std::time::Duration;
 ///
 /// openraft logs a heartbeat as failed after the heartbeat interval, and a vote after the shortest election
 /// timeout. A distant peer or a slow disk would never respond in time, and openraft has no setting for either limit.
-/// Its only other use of [`AsyncRuntime::timeout`] is to wait for the error of a core that has stopped.
+/// A longer limit does no harm to its other uses of [`AsyncRuntime::timeout`].
 pub(crate) const REQUEST_TIMEOUT_MIN: Duration = Duration::from_secs(3);
 
 /// Tokio with [`RaftRng`] as its random number generator.

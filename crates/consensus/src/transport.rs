@@ -13,6 +13,7 @@ mod message;
 mod raft_network;
 mod request_handler_trait;
 mod server;
+mod snapshot_upload;
 
 pub(crate) use client::{Dialer, Lane, Link, LinkError, LinkTask, Links, OneShotError, request_once};
 pub use handshake::Refusal;

@@ -39,7 +39,7 @@ pub(crate) enum PayloadV1 {
     Membership(MembershipV1),
 }
 
-/// The voters, in two sets during a change, and every member's address.
+/// The voters, in several sets during a change, and every member's address.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct MembershipV1 {
     pub(crate) voters: Vec<BTreeSet<u64>>,

@@ -5,7 +5,7 @@ use crate::raft_types;
 use quorate_domain::NodeId;
 use std::collections::BTreeSet;
 
-/// The voters of one membership. A quorum needs a majority of each set, and there are two sets during a
+/// The voters of one membership. A quorum needs a majority of each set, and there are several sets during a
 /// change of voters.
 pub(super) type Voters = Vec<BTreeSet<u64>>;
 

@@ -40,7 +40,9 @@ impl RequestHandler for PeerHandler {
                 Err(error) => failed(&error),
             },
             Request::PreVote(ballot) => match self.0.local.raft.pre_vote(ballot.into()).await {
-                Ok(_) if self.0.storage.log.awaits_election() => failed(&"an election may still be running"),
+                Ok(_) if self.0.storage.log.awaits_election(self.0.local.timings.election_max) => {
+                    failed(&"an election may still be running")
+                }
                 Ok(voted) => Response::Vote((&voted).into()),
                 Err(error) => failed(&error),
             },

@@ -36,9 +36,9 @@ pub(super) const PURGED: u8 = 3;
 const READ_BYTES: usize = 1 << 20;
 
 /// The time that an election may take after a vote, in syncs. The voters, the winner and its followers sync in
-/// turn, and openraft then holds back the heartbeats of a leader that was so slow to start.
+/// turn, and openraft then holds back all messages of a leader that was so slow to start, for five election timeouts.
 const ELECTION_SYNCS: u32 = 6;
-/// The limit on that time.
+/// The limit on that time, unless as many election timeouts are longer.
 const ELECTION_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// A cheap handle on the log.
@@ -64,12 +64,19 @@ struct Cached {
     vote: Option<raft_types::Vote>,
     /// How long that vote took to sync.
     vote_sync: Duration,
-    /// When the election of that vote should be over.
-    election_end: MonoTime,
+    /// When that vote became durable.
+    voted_at: MonoTime,
+    /// The shorter of the last two votes' syncs.
+    usual_sync: Duration,
     committed: Option<raft_types::LogId>,
     purged: Option<raft_types::LogId>,
     tail: LogCache,
     starts: NodeStarts,
+}
+
+/// Returns the time that an election may take after a vote.
+pub(super) fn election_wait(sync: Duration, election_max: Duration) -> Duration {
+    (sync * ELECTION_SYNCS).min(ELECTION_WAIT_MAX.max(election_max * ELECTION_SYNCS))
 }
 
 /// Returns the cluster level that a release must know to decode the entry. Only a finalized cluster proposes
@@ -116,8 +123,10 @@ impl LogStore {
 
     /// Returns whether votes are synced so slowly that the last one's election may still be running. The node
     /// then neither requests nor grants a pre-vote, or each election would be overtaken by the next.
-    pub(crate) fn awaits_election(&self) -> bool {
-        self.0.metrics.start() < self.0.cached.read().election_end
+    pub(crate) fn awaits_election(&self, election_max: Duration) -> bool {
+        let cached = self.0.cached.read();
+        self.0.metrics.start()
+            < cached.voted_at.plus(Span::of(election_wait(cached.usual_sync, election_max)))
     }
 
     /// Returns the latest start of `node` in the log, committed or not, that follows the `known` storage id
@@ -245,7 +254,8 @@ impl Cached {
         let mut cached = Self {
             vote: vote.map(Into::into),
             vote_sync: Duration::ZERO,
-            election_end: MonoTime::default(),
+            voted_at: MonoTime::default(),
+            usual_sync: Duration::ZERO,
             committed: committed.map(Into::into),
             purged: purged.map(Into::into),
             tail: LogCache::default(),
@@ -342,9 +352,9 @@ impl RaftLogStorage<Types> for LogStore {
         cached.vote = Some(*vote);
         // One slow sync may be a stall that is over now, so only the second in a row delays elections.
         let sync = now.since(started);
-        let usual_sync = sync.min(cached.vote_sync);
+        cached.usual_sync = sync.min(cached.vote_sync);
         cached.vote_sync = sync;
-        cached.election_end = now.plus(Span::of((usual_sync * ELECTION_SYNCS).min(ELECTION_WAIT_MAX)));
+        cached.voted_at = now;
         Ok(())
     }
 

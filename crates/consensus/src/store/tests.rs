@@ -306,3 +306,14 @@ async fn each_snapshot_checks_the_ledger() {
         assert_eq!(metrics.invariant_broken.get(), i64::from(is_broken));
     }
 }
+
+#[test]
+fn voters_wait_out_the_silence_of_a_winner_whose_sync_outlasts_its_lease() {
+    for election_max in [375, 1_000, 1_875, 12_500].map(std::time::Duration::from_millis) {
+        // The lease of one election timeout, and then `quorum_loss_probe_interval`.
+        let silence = election_max * 5;
+        for sync in [election_max, election_max * 3] {
+            assert!(raft_log::election_wait(sync, election_max) > silence, "{sync:?} of {election_max:?}");
+        }
+    }
+}

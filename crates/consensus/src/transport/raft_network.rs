@@ -1,7 +1,8 @@
 //! Implements openraft's network traits on top of the peer links.
 
 use super::client::{Lane, Link, LinkError, Links};
-use super::message::{Chunk, Request, Response};
+use super::message::{Request, Response};
+use super::snapshot_upload::SnapshotUpload;
 use crate::raft_runtime::REQUEST_TIMEOUT_MIN;
 use crate::raft_types::{self, Types};
 use crate::store::SnapshotFile;
@@ -27,38 +28,37 @@ const APPENDS_MAX: usize = 32;
 /// An append also waits for the follower's disk, so openraft's own limit of one heartbeat is too short. Each
 /// follower has its own replication task, so the wait blocks nothing else.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(10);
-/// The time limit for one snapshot chunk. The final request gets openraft's limit for the whole snapshot.
-const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
-/// The size of a snapshot chunk. A heartbeat waits behind at most one chunk.
-const CHUNK_BYTES: u64 = 256 << 10;
 
 /// The factory of openraft's clients.
 #[derive(Clone, Debug)]
 pub(crate) struct Network {
     links: Arc<Links>,
     takes_part: watch::Receiver<bool>,
+    election_max: Duration,
 }
 
 /// One lane of the link to a peer.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub(crate) struct PeerLane {
     link: Arc<Link>,
     lane: Lane,
     network: Network,
+    /// The snapshot whose transfer openraft has interrupted.
+    upload: Option<SnapshotUpload>,
 }
 
-type Failure = RPCError<Types>;
+pub(super) type Failure = RPCError<Types>;
 
 impl Network {
     /// Creates the factory. While `takes_part` is false, received votes are discarded (M2). openraft
     /// continues an election that has begun, and a quarantined node must not win it.
-    pub(crate) fn new(links: &Arc<Links>, takes_part: watch::Receiver<bool>) -> Self {
-        Self { links: links.clone(), takes_part }
+    pub(crate) fn new(links: &Arc<Links>, takes_part: watch::Receiver<bool>, election_max: Duration) -> Self {
+        Self { links: links.clone(), takes_part, election_max }
     }
 
     fn peer_lane(&self, target: u64, peer: &raft_types::Peer, lane: Lane) -> PeerLane {
         let link = self.links.to(NodeId::new(target), &peer.address);
-        PeerLane { link, lane, network: self.clone() }
+        PeerLane { link, lane, network: self.clone(), upload: None }
     }
 }
 
@@ -87,7 +87,7 @@ impl From<LinkError> for Failure {
     }
 }
 
-fn unexpected(response: &Response) -> Failure {
+pub(super) fn unexpected(response: &Response) -> Failure {
     Failure::Network(NetworkError::from_string(format!("unexpected response: {response:?}")))
 }
 
@@ -125,34 +125,24 @@ impl PeerLane {
         }
     }
 
+    /// Sends a snapshot, or the rest of it. `within` is the time limit for its installation.
     async fn send_snapshot(
-        &self,
+        &mut self,
         vote: &raft_types::Vote,
-        file: &SnapshotFile,
+        snapshot: SnapshotOf<Types, SnapshotFile>,
         within: Duration,
     ) -> Result<SnapshotResponse<Types>, Failure> {
-        let transfer = self.link.next_id();
-        self.progress(&Request::SnapshotBegin { transfer, size: file.size }).await?;
-        let mut sum = crc32fast::Hasher::new();
-        let mut offset = 0;
-        while offset < file.size {
-            let piece = file
-                .bytes(offset, CHUNK_BYTES)
-                .map_err(|error| Failure::Network(NetworkError::new(&error)))?;
-            sum.update(&piece);
-            let length = piece.len() as u64;
-            self.progress(&Request::SnapshotChunk { transfer, offset, piece: Chunk(piece.into()) }).await?;
-            offset += length;
-        }
-        let end = Request::SnapshotEnd { transfer, vote: vote.into(), checksum: sum.finalize() };
+        self.upload.take_if(|upload| upload.meta != snapshot.meta);
+        let upload = self
+            .upload
+            .get_or_insert_with(|| SnapshotUpload::new(&self.link, snapshot.meta, snapshot.snapshot));
+        let sent = upload.send_chunks(&self.link).await;
+        self.upload = None;
+        let (transfer, checksum) = sent?;
+        let end = Request::SnapshotEnd { transfer, vote: vote.into(), checksum };
         let response = self.link.request(Lane::Snapshot, &end, within).await?;
         let Response::SnapshotInstalled { vote } = response else { return Err(unexpected(&response)) };
         Ok(SnapshotResponse::new(vote.into()))
-    }
-
-    async fn progress(&self, request: &Request) -> Result<(), Failure> {
-        let response = self.link.request(Lane::Snapshot, request, CHUNK_TIMEOUT).await?;
-        if matches!(response, Response::SnapshotProgress) { Ok(()) } else { Err(unexpected(&response)) }
     }
 }
 
@@ -208,7 +198,12 @@ impl RaftNetworkV2<Types> for PeerLane {
         request: VoteRequest<Types>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, Failure> {
-        if self.network.links.registry().is_some_and(|registry| registry.log().awaits_election()) {
+        if self
+            .network
+            .links
+            .registry()
+            .is_some_and(|registry| registry.log().awaits_election(self.network.election_max))
+        {
             return Err(Failure::Network(NetworkError::from_string("an election may still be running")));
         }
         self.request_vote(Request::PreVote((&request).into()), option.soft_ttl()).await
@@ -223,7 +218,7 @@ impl RaftNetworkV2<Types> for PeerLane {
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
         tokio::select! {
             closed = cancel => Err(StreamingError::Closed(closed)),
-            sent = self.send_snapshot(&vote, &snapshot.snapshot, option.soft_ttl()) => Ok(sent?),
+            sent = self.send_snapshot(&vote, snapshot, option.soft_ttl()) => Ok(sent?),
         }
     }
 

@@ -6,13 +6,17 @@ use super::handshake::{self, Credentials, HandshakeError, Peer, Refusal, Verdict
 use super::handshake_rejections::Rejections;
 use super::inbound_streams::SnapshotReceiver;
 use super::message::{Chunk, Request, Response};
+use super::raft_network::Network;
 use crate::codec::{self, CodecError, HEADER_LEN, Kind};
 use crate::host::{Host, Socket, Stream};
+use crate::raft_types::{Peer as Address, SnapshotMeta, Vote};
 use crate::store::Snapshots;
 use crate::trust::tests::{DAY, ManualClock, NOW, key_material, member, root_of};
 use crate::trust::{JoinCredentials, KeyMaterial};
 use bytes::BytesMut;
 use futures_util::StreamExt as _;
+use openraft::network::RPCOption;
+use openraft::{RaftNetworkFactory as _, RaftNetworkV2 as _, Snapshot};
 use quorate_domain::{Clock, ClusterId, NodeId};
 use quorate_membership::{IdentityMismatch, Root};
 use std::sync::Arc;
@@ -318,6 +322,69 @@ async fn a_new_certificate_causes_a_reconnect_that_loses_no_request() {
         }
     };
     tokio::time::timeout(TIMEOUT, result).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_snapshot_whose_transfer_is_dropped_at_every_chunk_is_sent_once() {
+    let (socket, address) = socket().await;
+    let (root, dir, host) = (root_of(9), TempDir::new().unwrap(), Host::machine());
+    let (one, two) = (Node::of(&root, 9, 1), Node::at(&address, &root, (9, 2)));
+    let dialer = Dialer {
+        credentials: one.credentials.clone(),
+        rejections: Rejections::default(),
+        network: host.network,
+    };
+    let (links, mut tasks) = Links::new(dialer);
+    let mut network = Network::new(&links, tokio::sync::watch::channel(true).1, TIMEOUT);
+    let mut lane = network.new_snapshot_client(2, &Address { address }).await;
+    let mut running = JoinSet::new();
+    running.spawn(tasks.recv().await.unwrap().run());
+
+    let snapshots = Arc::new(Snapshots::open(host.disk, dir.path()).unwrap());
+    let (mut receiver, vote) = (SnapshotReceiver::new(snapshots.clone()), Vote::new(1, 1));
+    let bytes: Vec<u8> = (0..200_000_u32).flat_map(u32::to_le_bytes).collect();
+    let (arrived, mut arrivals) = tokio::sync::mpsc::unbounded_channel();
+    let send = async {
+        loop {
+            let mut file = snapshots.receive().unwrap();
+            file.write(&bytes).unwrap();
+            let snapshot = Snapshot { meta: SnapshotMeta::default(), snapshot: file.finish().unwrap() };
+            tokio::select! {
+                biased;
+                _ = arrivals.recv() => {}
+                sent = lane.full_snapshot(vote, snapshot, std::future::pending(), RPCOption::new(TIMEOUT)) => return sent,
+            }
+        }
+    };
+    let receive = async {
+        let Stream { read, mut write, peer: _ } = two.accept(&*socket).await.unwrap().0;
+        let mut requests = FramedRead::new(read, Frames::<(u64, Request)>::new(Kind::Frame, FRAME_MAX));
+        let mut n_requests = 0;
+        loop {
+            let (id, request) = requests.next().await.unwrap().unwrap();
+            n_requests += 1;
+            assert!(n_requests <= 6, "the start, four chunks and the end make six requests");
+            let response = if let Request::SnapshotBegin { transfer, size } = request {
+                receiver.begin(transfer, size)
+            } else if let Request::SnapshotChunk { transfer, offset, piece } = request {
+                arrived.send(()).unwrap();
+                receiver.add(transfer, offset, &piece.0)
+            } else if let Request::SnapshotEnd { transfer, vote, checksum } = request {
+                assert_eq!(receiver.end(transfer, checksum).unwrap().checksum(), crc32fast::hash(&bytes));
+                Response::SnapshotInstalled { vote }
+            } else {
+                panic!("{request:?} is no part of a snapshot")
+            };
+            write.write_all(&codec::encode(Kind::Frame, &(id, &response))).await.unwrap();
+            write.flush().await.unwrap();
+            if matches!(response, Response::SnapshotInstalled { .. }) {
+                return (requests, write);
+            }
+        }
+    };
+    let (sent, _connection) =
+        tokio::time::timeout(TIMEOUT, async { tokio::join!(send, receive) }).await.unwrap();
+    assert_eq!(sent.unwrap().vote, vote);
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Acknowledges the leader's heartbeats without waiting for the disk (G3, docs/adr/0010-freshness-lease.md).
 //!
-//! openraft responds to a heartbeat only when all earlier writes are synced. But the leader takes a successful
+//! openraft responds to a heartbeat only when the vote and the entry that it names are synced. But the leader takes a successful
 //! response only as a confirmation of its term, and never as progress of the log. The stored vote is enough for
 //! that, as `tests/revocation_bound/heartbeat_round.rs` in the `lease` crate shows.
 

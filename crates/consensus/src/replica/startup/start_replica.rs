@@ -154,7 +154,7 @@ impl OpenedNode {
             (Credentials::Member(keyring.clone(), registry.clone()), self.host.network.clone());
         let (links, link_tasks) = Links::new(Dialer { credentials, rejections: rejections.clone(), network });
         let takes_part = watch::Sender::new(!self.settings.from_elsewhere);
-        let network = Network::new(&links, takes_part.subscribe());
+        let network = Network::new(&links, takes_part.subscribe(), self.settings.timings.election_max);
         let raft = self.start_raft(network, store, &registry, &snapshots).await?;
         let local = LocalNode {
             id: registry.identity.node,
