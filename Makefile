@@ -123,15 +123,14 @@ endef
 	@if command -v micromamba >/dev/null; then $(make_conda); \
 	else echo "##### setup: no micromamba: HELM AND DOCKER COMPOSE ARE NOT INSTALLED #####"; fi
 
-# Only `node` and `npm` are in its bin/, because that is first on the PATH. Without micromamba they are the machine's,
-# and npm refuses a release that is older than the `engines` of package.json.
+# Only `node` and `npm` are in its bin/, because that is first on the PATH. Without micromamba they are the machine's.
 .node/ready: tests/js/conda.txt | setup
 	@rm -rf $(@D); if command -v micromamba >/dev/null; then $(call cached_tools,mkdir -p "$$tools/bin"; \
 	  micromamba create --quiet --yes --prefix "$$tools/node" --override-channels --channel conda-forge --file $<; \
 	  ln -s ../node/bin/node "$$tools/bin/node"; \
 	  ln -s ../node/lib/node_modules/npm/bin/npm-cli.js "$$tools/bin/npm"; chmod +x "$$tools"/bin/*); \
-	elif command -v npm >/dev/null; then mkdir -p $(@D)/bin; ln -s $$(command -v node npm) $(@D)/bin; touch $@; \
-	else echo "setup: Node.js is missing: install micromamba, or see https://nodejs.org" >&2; exit 1; fi
+	elif [ "$$(node -p 'parseInt(process.versions.node) >= 26' 2>/dev/null)" = true ]; then mkdir -p $(@D)/bin; ln -s $$(command -v node npm) $(@D)/bin; touch $@; \
+	else echo "setup: Node.js 26 is missing: install micromamba, or see https://nodejs.org" >&2; exit 1; fi
 
 # The SDKs for JavaScript.
 tests/js/node_modules/ready: tests/js/package-lock.json | .node/ready
