@@ -271,6 +271,14 @@ def test_origins_can_be_restricted(tmp_path):
         process.kill()
 
 
+def test_a_providers_header_and_credential_need_not_be_ascii(cluster, key, scripted):
+    provider = scripted(lambda _: (200, MESSAGE), dialect="anthropic", credential="clé", headers={"x-title": "Café"})
+    body = {"model": provider.name, "max_tokens": 9, "messages": HELLO}
+    assert post(cluster, key, "/v1/messages", json=body).status_code == 200
+    received = [provider.received[-1].headers[name].encode("latin-1").decode() for name in ("x-title", "x-api-key")]
+    assert received == ["Café", "clé"]
+
+
 def test_the_anthropic_version_is_the_operators_else_the_clients_else_the_default(cluster, key, scripted):
     plain = scripted(lambda _: (200, MESSAGE), dialect="anthropic")
     pinned = scripted(lambda _: (200, MESSAGE), dialect="anthropic", headers={"anthropic-version": "2024-01-01"})

@@ -79,7 +79,8 @@ impl ClickHouse {
             if let Some(value) = value {
                 headers.insert(
                     header,
-                    HeaderValue::from_str(value).map_err(|_| (setting, "has a control character"))?,
+                    HeaderValue::from_bytes(value.as_bytes())
+                        .map_err(|_| (setting, "has a control character"))?,
                 );
             }
         }

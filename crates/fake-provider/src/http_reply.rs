@@ -43,7 +43,7 @@ pub(crate) fn error(status: StatusCode, code: &str, message: &str) -> Reply {
 
 /// Sets a header, unless its value is not legal.
 pub(crate) fn with_header(mut reply: Reply, name: &'static str, value: &str) -> Reply {
-    if let Ok(value) = HeaderValue::from_str(value) {
+    if let Ok(value) = HeaderValue::from_bytes(value.as_bytes()) {
         reply.headers_mut().insert(HeaderName::from_static(name), value);
     }
     reply

@@ -11,7 +11,7 @@ use serde_json::Value;
 /// Builds the response for one object, with its revision as the `ETag`.
 pub(crate) fn with_etag(status: StatusCode, revision: Revision, object: impl Serialize) -> Response {
     let mut response = (status, Json(object)).into_response();
-    if let Ok(tag) = HeaderValue::from_str(&format!("\"{revision}\"")) {
+    if let Ok(tag) = HeaderValue::from_bytes(format!("\"{revision}\"").as_bytes()) {
         response.headers_mut().insert(header::ETAG, tag);
     }
     response

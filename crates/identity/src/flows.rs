@@ -205,7 +205,7 @@ impl Issuer {
         let is_device = *endpoint(metadata) == metadata.device_authorization_endpoint;
         let uses_form = offers("client_secret_post") && (is_device || !offers("client_secret_basic"));
         let (authorization, body) = client.request(uses_form, form);
-        if let Some(mut value) = authorization.and_then(|it| HeaderValue::try_from(it).ok()) {
+        if let Some(mut value) = authorization.and_then(|it| HeaderValue::from_bytes(it.as_bytes()).ok()) {
             value.set_sensitive(true);
             request = request.header(AUTHORIZATION, value);
         }

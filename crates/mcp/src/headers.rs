@@ -52,7 +52,7 @@ pub fn check(headers: &HeaderMap, message: &Message) -> Result<(), RpcError> {
 pub fn add(headers: &mut HeaderMap, mode: &Mode, message: Option<&Message>) {
     if let Mode::Session(revision, id) = mode {
         for (name, value) in [(REVISION, revision), (SESSION_ID, id)] {
-            headers.extend(value.as_ref().and_then(|it| Some((name, it.try_into().ok()?))));
+            headers.extend(value.as_ref().and_then(|it| Some((name, it.as_bytes().try_into().ok()?))));
         }
     } else {
         headers.insert(REVISION, const { HeaderValue::from_static(STATELESS_REVISION) });

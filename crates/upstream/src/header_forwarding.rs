@@ -139,7 +139,7 @@ pub(crate) fn insert_ignored_fields(response: &mut HeaderMap, fields: &[String])
     let is_name =
         |field: &&String| field.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte));
     let named: Vec<_> = fields.iter().filter(is_name).take(IGNORED_MAX).map(String::as_str).collect();
-    if let Ok(value) = HeaderValue::from_str(&named.join(", "))
+    if let Ok(value) = HeaderValue::from_bytes(named.join(", ").as_bytes())
         && !value.is_empty()
     {
         response.insert(X_IGNORED, value);

@@ -108,7 +108,8 @@ pub(crate) fn label(index: usize, count: usize) -> String {
 
 /// Returns a header value that `Debug` does not print and HTTP/2 does not index.
 fn secret_value(value: &Secret<String>) -> Result<HeaderValue, CredentialError> {
-    let mut header = HeaderValue::from_str(value.expose()).map_err(|_| CredentialError::NotAHeaderValue)?;
+    let mut header =
+        HeaderValue::from_bytes(value.expose().as_bytes()).map_err(|_| CredentialError::NotAHeaderValue)?;
     header.set_sensitive(true);
     Ok(header)
 }

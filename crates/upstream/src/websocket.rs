@@ -119,7 +119,7 @@ impl Provider {
         headers.insert(header::CONNECTION, HeaderValue::from_static("Upgrade"));
         headers.insert(header::UPGRADE, HeaderValue::from_static("websocket"));
         headers.insert(header::SEC_WEBSOCKET_VERSION, HeaderValue::from_static("13"));
-        let key = HeaderValue::from_str(key).expect("base64 is legal in a header");
+        let key = HeaderValue::from_bytes(key.as_bytes()).expect("base64 is legal in a header");
         headers.insert(header::SEC_WEBSOCKET_KEY, key);
         let mut request = Request::new(Method::GET, url);
         *request.version_mut() = Version::HTTP_11;

@@ -192,7 +192,7 @@ impl Client {
         let url = format!("{}{path}", self.env.nodes[node].client_url);
         let mut request = request(Method::POST, &url, &chat.key.secret, Some(&chat.shape.body()))?;
         let headers = request.headers_mut();
-        headers.insert("x-request-id", HeaderValue::from_str(&id)?);
+        headers.insert("x-request-id", HeaderValue::from_bytes(id.as_bytes())?);
         // Set the minimum to the maximum, so that the node never shortens the response to fit a budget.
         headers.insert("x-quorate-min-tokens", HeaderValue::from(chat.shape.output_tokens_max));
         if chat.shape.calls_tool {
@@ -201,10 +201,10 @@ impl Client {
             headers.insert("mcp-name", HeaderValue::from_static(TOOL));
         }
         if let Some(user) = chat.end_user {
-            headers.insert("x-quorate-end-user", HeaderValue::from_str(user)?);
+            headers.insert("x-quorate-end-user", HeaderValue::from_bytes(user.as_bytes())?);
         }
         if let Some(name) = &chat.idempotency {
-            headers.insert("idempotency-key", HeaderValue::from_str(name)?);
+            headers.insert("idempotency-key", HeaderValue::from_bytes(name.as_bytes())?);
             headers.insert("x-quorate-max-wait-ms", HeaderValue::from(JOIN_MS));
         }
         let input = Request {

@@ -205,7 +205,7 @@ fn warning<R: Resource>(admin: &Admin, name: &Name) -> Option<[(&'static str, He
         (McpServerSpec::KIND, path) => path.mcp_server_problem(name)?,
         _ => return None,
     };
-    Some([("x-quorate-warning", problem.try_into().ok()?)])
+    Some([("x-quorate-warning", problem.into_bytes().try_into().ok()?)])
 }
 
 fn respond<R: Resource>(

@@ -117,7 +117,7 @@ fn render(
         let bytes =
             if format == Format::Csv { table.to_csv() } else { finops_focus_export::write(&table, &account) };
         let gap = report.missing_records.map(|count| [("x-quorate-missing-records", count)]);
-        let notice = notice.map(|notice| [("x-quorate-notice", notice)]);
+        let notice = notice.map(|notice| [("x-quorate-notice", notice.into_bytes())]);
         return Ok(([(CONTENT_TYPE, "text/csv; charset=utf-8")], gap, notice, bytes).into_response());
     }
     let Table { query, calendar, rows, .. } = &table;

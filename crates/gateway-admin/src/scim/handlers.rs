@@ -90,7 +90,7 @@ pub(super) async fn create(
     let body: Value = body?.read()?;
     let (_, created) = call.write(kind, None, |_| Ok(body.clone())).await?;
     let location = created.render(&call.base)["meta"]["location"].as_str().unwrap_or_default().to_owned();
-    Ok((StatusCode::CREATED, [(LOCATION, location)], Scim(call.render(&created))))
+    Ok((StatusCode::CREATED, [(LOCATION, location.into_bytes())], Scim(call.render(&created))))
 }
 
 pub(super) async fn replace(
@@ -235,7 +235,7 @@ impl Call {
             return Ok(None);
         }
         tracing::warn!(%user, not_reached = text, "a deactivation did not reach everything");
-        Ok(text.try_into().ok().map(|text| [("x-quorate-warning", text)]))
+        Ok(text.into_bytes().try_into().ok().map(|text| [("x-quorate-warning", text)]))
     }
 
     async fn confirm_deactivation(&self, user: &Name) -> Result<Warning, ScimError> {

@@ -159,7 +159,7 @@ fn copy_key_from_protocol(headers: &mut HeaderMap) {
     let lists = headers.get_all(SEC_WEBSOCKET_PROTOCOL).iter().filter_map(|value| value.to_str().ok());
     let mut keys =
         lists.flat_map(|list| list.split(',')).filter_map(|item| item.trim().strip_prefix(KEY_IN_PROTOCOL));
-    let bearer = keys.next().and_then(|key| HeaderValue::from_str(&format!("Bearer {key}")).ok());
+    let bearer = keys.next().and_then(|key| HeaderValue::from_bytes(format!("Bearer {key}").as_bytes()).ok());
     if let Some(mut bearer) = bearer {
         bearer.set_sensitive(true);
         headers.insert(AUTHORIZATION, bearer);

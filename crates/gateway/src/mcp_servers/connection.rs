@@ -354,7 +354,7 @@ impl Connection {
 
 /// Returns a header value that `Debug` does not print and HTTP/2 does not index.
 pub(super) fn sensitive(text: &str) -> Result<HeaderValue, http::header::InvalidHeaderValue> {
-    let mut value = HeaderValue::try_from(text)?;
+    let mut value = HeaderValue::from_bytes(text.as_bytes())?;
     value.set_sensitive(true);
     Ok(value)
 }

@@ -59,7 +59,9 @@ impl Connection {
             ("x-quorate-key-id", Some(caller.key.id.to_string())),
         ] {
             headers.remove(header);
-            headers.extend(value.and_then(|it| Some((HeaderName::from_static(header), it.try_into().ok()?))));
+            headers.extend(
+                value.and_then(|it| Some((HeaderName::from_static(header), it.as_bytes().try_into().ok()?))),
+            );
         }
     }
 

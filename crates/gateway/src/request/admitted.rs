@@ -299,7 +299,7 @@ impl Admitted {
             && let Some(taken) = target.without_rejected_betas(&betas.join(","))
         {
             prepared.body.ignored.push(ANTHROPIC_BETA.to_owned());
-            match HeaderValue::try_from(taken).ok().filter(|taken| !taken.is_empty()) {
+            match HeaderValue::from_bytes(taken.as_bytes()).ok().filter(|taken| !taken.is_empty()) {
                 Some(taken) => headers.insert(ANTHROPIC_BETA, taken),
                 None => headers.remove(ANTHROPIC_BETA),
             };

@@ -42,7 +42,7 @@ pub(crate) fn for_provider(client: &HeaderMap, provider: &Provider) -> Option<He
     let token = token(client)?;
     let is_login = LOGIN_PREFIXES.iter().any(|prefix| token.starts_with(prefix));
     let (name, prefix) = if is_login { ("authorization", "Bearer ") } else { provider.credential_header() };
-    let mut value = HeaderValue::try_from(format!("{prefix}{token}")).ok()?;
+    let mut value = HeaderValue::from_bytes(format!("{prefix}{token}").as_bytes()).ok()?;
     value.set_sensitive(true);
     let accounts = ACCOUNT_HEADERS.into_iter().filter_map(|name| Some((name, client.get(name)?.clone())));
     Some(

@@ -88,7 +88,7 @@ mod tests {
         key: u64,
         (operation, body): (Operation, &'static str),
     ) -> Result<IdempotencyKey, NotExecuted> {
-        let value = |text: &&str| (IDEMPOTENCY_KEY, HeaderValue::from_str(text).unwrap());
+        let value = |text: &&str| (IDEMPOTENCY_KEY, HeaderValue::from_bytes(text.as_bytes()).unwrap());
         let mut headers = HeaderMap::new();
         for (name, value) in values.iter().map(value) {
             headers.append(name, value);

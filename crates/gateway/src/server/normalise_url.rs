@@ -42,7 +42,9 @@ pub(super) fn normalise<B>(request: &mut Request<B>) {
         request.headers_mut().entry(X_GOOG_API_KEY).or_insert(key);
     }
     // HTTP/2 names the host only in the URI.
-    if let Some(host) = request.uri().authority().and_then(|it| HeaderValue::from_str(it.as_str()).ok()) {
+    if let Some(host) =
+        request.uri().authority().and_then(|it| HeaderValue::from_bytes(it.as_str().as_bytes()).ok())
+    {
         request.headers_mut().entry(HOST).or_insert(host);
     }
     // A target that has become too long matches no route.

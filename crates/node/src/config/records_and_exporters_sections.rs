@@ -264,8 +264,9 @@ impl ExporterTable {
         }
         let mut headers = HeaderMap::new();
         for (name, text) in self.headers.iter().flatten() {
-            let header =
-                HeaderName::try_from(name).ok().zip(HeaderValue::try_from(value("headers", text)?).ok());
+            let header = HeaderName::try_from(name)
+                .ok()
+                .zip(HeaderValue::from_bytes(value("headers", text)?.as_bytes()).ok());
             let (name, text) =
                 header.ok_or_else(|| ("headers", format!("{name:?} is not a valid header")))?;
             headers.insert(name, text);

@@ -127,7 +127,9 @@ pub(super) fn request(method: Method, address: &str, headers: &[(&str, &str)]) -
     let mut request = Request::new(method, url);
     for (name, value) in headers {
         let invalid = Fault::Malformed("a header name or value is invalid");
-        let (Ok(name), Ok(mut value)) = (name.parse::<HeaderName>(), HeaderValue::from_str(value)) else {
+        let (Ok(name), Ok(mut value)) =
+            (name.parse::<HeaderName>(), HeaderValue::from_bytes(value.as_bytes()))
+        else {
             return Err(invalid);
         };
         value.set_sensitive(true);

@@ -45,7 +45,8 @@ impl S3Signer {
     #[must_use]
     pub fn sign(&self, method: &Method, url: &Url, body: &[u8], now: LogTime) -> HeaderMap {
         let (digest, mut headers) = (BodyDigest::of([body]), HeaderMap::new());
-        let hex = HeaderValue::from_str(&digest.0).expect("hexadecimal digits are legal in a header");
+        let hex =
+            HeaderValue::from_bytes(digest.0.as_bytes()).expect("hexadecimal digits are legal in a header");
         headers.insert("x-amz-content-sha256", hex);
         self.keys.sign(&self.scope, now, (method, url, digest), &mut headers);
         headers

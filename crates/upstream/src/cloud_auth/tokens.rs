@@ -33,7 +33,7 @@ pub(super) async fn fetch_token(
 
 /// Wraps an access token as the value of an `authorization` header.
 pub(super) fn token(access_token: &Secret<String>, lifetime: Duration) -> Result<Issued, Fault> {
-    let value = HeaderValue::from_str(&format!("Bearer {}", access_token.expose()));
+    let value = HeaderValue::from_bytes(format!("Bearer {}", access_token.expose()).as_bytes());
     let mut value = value.map_err(|_| Fault::InvalidResponse)?;
     value.set_sensitive(true);
     Ok(Issued {

@@ -65,7 +65,7 @@ impl Pool {
             expected_streams: http2::STREAMS_MAX,
         };
         Self {
-            host: HeaderValue::from_str(host).expect("an authority is legal in a header"),
+            host: HeaderValue::from_bytes(host.as_bytes()).expect("an authority is legal in a header"),
             connector: Arc::new(connector),
             settings,
             clock,

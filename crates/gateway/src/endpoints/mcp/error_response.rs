@@ -77,7 +77,9 @@ pub(super) fn add_challenge(response: &mut Response, services: &Services, base_u
     if response.status() == StatusCode::UNAUTHORIZED
         && (services.node.client_tokens.get().is_some() || services.node.agent_logins().is_some())
         && let Ok(challenge) =
-            format!("Bearer resource_metadata={:?}", [base_url, METADATA_PATH, path].concat()).try_into()
+            format!("Bearer resource_metadata={:?}", [base_url, METADATA_PATH, path].concat())
+                .into_bytes()
+                .try_into()
     {
         response.headers_mut().insert(WWW_AUTHENTICATE, challenge);
     }

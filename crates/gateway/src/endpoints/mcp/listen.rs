@@ -105,7 +105,7 @@ async fn open_over<'a>(
         if server != member.name() || !link.mode.has_state() {
             return Ok(None);
         }
-        headers.extend(id.try_into().map(|id| (LAST_EVENT_ID, id)));
+        headers.extend(id.as_bytes().try_into().map(|id| (LAST_EVENT_ID, id)));
     }
     let responses = match (&context.message, &link.mode) {
         (Some(request), mode) => {

@@ -118,7 +118,8 @@ async fn warm_up(connection: &Connection, reader: &mut TurnEvents<'_>) -> Result
 fn http_request(connection: &Connection, request: &SocketRequest, body: Bytes) -> Request {
     let mut head = connection.head.clone();
     for (name, value) in &request.headers {
-        if let (Ok(name), Ok(value)) = (HeaderName::try_from(name), HeaderValue::try_from(value)) {
+        if let (Ok(name), Ok(value)) = (HeaderName::try_from(name), HeaderValue::from_bytes(value.as_bytes()))
+        {
             head.headers.insert(name, value);
         }
     }

@@ -112,7 +112,7 @@ async fn start(request: &DirectRequest) -> Result<Response, RequestError> {
     let url =
         format!("{}/upload/v1beta/files?upload_id={token}&upload_protocol=resumable", request.gateway_url());
     let mut headers = selected(&headers, &PROGRESS_HEADERS);
-    headers.insert(URL, HeaderValue::try_from(url).map_err(|_| bad_response())?);
+    headers.insert(URL, HeaderValue::from_bytes(url.as_bytes()).map_err(|_| bad_response())?);
     Ok(headers.into_response())
 }
 

@@ -63,13 +63,16 @@ impl UploadSession {
 
     /// Gives a chunk's request the key and the attribution of the upload's start.
     pub(super) fn restore_headers(&self, headers: &mut HeaderMap) {
-        if let Ok(mut key) = HeaderValue::from_str(&self.key) {
+        if let Ok(mut key) = HeaderValue::from_bytes(self.key.as_bytes()) {
             key.set_sensitive(true);
             headers.insert(X_KEY, key);
         }
         for (name, values) in ATTRIBUTION_HEADERS.into_iter().zip(&self.attribution) {
             headers.remove(name);
-            values.iter().flat_map(HeaderValue::try_from).for_each(|value| _ = headers.append(name, value));
+            values
+                .iter()
+                .flat_map(|value| HeaderValue::from_bytes(value.as_bytes()))
+                .for_each(|value| _ = headers.append(name, value));
         }
     }
 }

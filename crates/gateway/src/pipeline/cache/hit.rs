@@ -28,7 +28,7 @@ impl Hit {
     pub(super) fn of(entry: &Entry, status: CacheStatus, now: MonoTime) -> Option<Self> {
         let mut headers = HeaderMap::with_capacity(16);
         for (name, value) in &entry.head().headers {
-            headers.insert(HeaderName::try_from(name).ok()?, HeaderValue::try_from(value).ok()?);
+            headers.insert(HeaderName::try_from(name).ok()?, HeaderValue::from_bytes(value.as_bytes()).ok()?);
         }
         Some(Self {
             status,

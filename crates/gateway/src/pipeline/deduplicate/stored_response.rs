@@ -14,7 +14,7 @@ const X_IDEMPOTENT_REPLAY: HeaderName = HeaderName::from_static("x-quorate-idemp
 /// Rebuilds the original response. A stream is replayed all at once.
 pub(crate) fn to_response(stored: StoredResponse) -> Response {
     let mut headers = HeaderMap::new();
-    let content_type = stored.content_type.and_then(|text| HeaderValue::try_from(text).ok());
+    let content_type = stored.content_type.and_then(|text| HeaderValue::from_bytes(text.as_bytes()).ok());
     if let Some(content_type) = content_type {
         headers.insert(CONTENT_TYPE, content_type);
     }

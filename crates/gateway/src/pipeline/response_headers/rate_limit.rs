@@ -83,7 +83,7 @@ fn refill_time(budget: &Budget, remaining: Amount) -> Option<Span> {
 fn write(headers: &mut HeaderMap, [limit, remaining, reset]: [HeaderName; 3], status: BudgetStatus) {
     headers.insert(limit, HeaderValue::from(status.limit.get()));
     headers.insert(remaining, HeaderValue::from(status.remaining.get()));
-    if let Ok(value) = HeaderValue::from_str(&format_duration(status.resets_in)) {
+    if let Ok(value) = HeaderValue::from_bytes(format_duration(status.resets_in).as_bytes()) {
         headers.insert(reset, value);
     }
 }

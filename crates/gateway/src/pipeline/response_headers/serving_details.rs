@@ -23,7 +23,7 @@ const REMAINING_USD: HeaderName = HeaderName::from_static("x-quorate-remaining-u
 pub(crate) fn add_target(headers: &mut HeaderMap, model: &ModelSpec) {
     for (header, name) in [(PROVIDER, &model.provider), (MODEL, &model.name)] {
         // A name may have characters that a header cannot carry.
-        if let Ok(value) = HeaderValue::from_str(name.as_str()) {
+        if let Ok(value) = HeaderValue::from_bytes(name.as_str().as_bytes()) {
             headers.insert(header, value);
         }
     }

@@ -20,7 +20,7 @@ fn check(line: &str, more: &[(&'static str, &str)], body: &str, signature: &str)
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
     let mut headers = HeaderMap::new();
     for (name, value) in [("host", "example.amazonaws.com"), ("x-amz-date", AT)].iter().chain(more) {
-        headers.append(HeaderName::from_static(name), HeaderValue::from_str(value).unwrap());
+        headers.append(HeaderName::from_static(name), HeaderValue::from_bytes(value.as_bytes()).unwrap());
     }
     let method = &method.parse().unwrap();
     let signed = Signed { method, path, query, headers, body: BodyDigest::of([body.as_bytes()]) };
