@@ -10,6 +10,7 @@ mod handshake;
 mod handshake_rejections;
 mod inbound_streams;
 mod message;
+mod raft_failure;
 mod raft_network;
 mod request_handler_trait;
 mod server;

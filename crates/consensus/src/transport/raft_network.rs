@@ -2,6 +2,7 @@
 
 use super::client::{Lane, Link, LinkError, Links};
 use super::message::{Request, Response};
+use super::raft_failure::{Failure, unexpected};
 use super::snapshot_upload::SnapshotUpload;
 use crate::raft_runtime::REQUEST_TIMEOUT_MIN;
 use crate::raft_types::{self, Types};
@@ -9,7 +10,7 @@ use crate::store::SnapshotFile;
 use futures_util::stream::BoxStream;
 use futures_util::{FutureExt as _, Stream, StreamExt as _};
 use openraft::alias::SnapshotOf;
-use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
+use openraft::errors::{NetworkError, ReplicationClosed, StreamingError};
 use openraft::network::RPCOption;
 use openraft::raft::{
     AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderError, TransferLeaderRequest,
@@ -47,8 +48,6 @@ pub(crate) struct PeerLane {
     upload: Option<SnapshotUpload>,
 }
 
-pub(super) type Failure = RPCError<Types>;
-
 impl Network {
     /// Creates the factory. While `takes_part` is false, received votes are discarded (M2). openraft
     /// continues an election that has begun, and a quarantined node must not win it.
@@ -76,19 +75,6 @@ impl RaftNetworkFactory<Types> for Network {
     async fn new_snapshot_client(&mut self, target: u64, peer: &raft_types::Peer) -> PeerLane {
         self.peer_lane(target, peer, Lane::Snapshot)
     }
-}
-
-impl From<LinkError> for Failure {
-    fn from(error: LinkError) -> Self {
-        match error {
-            LinkError::Unreachable { .. } => Self::Unreachable(Unreachable::new(&error)),
-            LinkError::Broken { .. } | LinkError::TimedOut { .. } => Self::Network(NetworkError::new(&error)),
-        }
-    }
-}
-
-pub(super) fn unexpected(response: &Response) -> Failure {
-    Failure::Network(NetworkError::from_string(format!("unexpected response: {response:?}")))
 }
 
 fn appended(response: Result<Response, LinkError>) -> Result<AppendResult<Types>, Failure> {

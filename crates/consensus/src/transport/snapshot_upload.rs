@@ -5,7 +5,7 @@
 
 use super::client::{Lane, Link, LinkError, PendingResponse};
 use super::message::{Chunk, Request, Response};
-use super::raft_network::{Failure, unexpected};
+use super::raft_failure::{Failure, unexpected};
 use crate::raft_types::SnapshotMeta;
 use crate::store::SnapshotFile;
 use openraft::errors::NetworkError;
