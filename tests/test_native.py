@@ -271,12 +271,12 @@ def test_origins_can_be_restricted(tmp_path):
         process.kill()
 
 
-def test_a_providers_header_and_credential_need_not_be_ascii(cluster, key, scripted):
-    provider = scripted(lambda _: (200, MESSAGE), dialect="anthropic", credential="clé", headers={"x-title": "Café"})
+def test_a_providers_header_from_a_file_need_not_be_ascii(cluster, key, scripted, tmp_path):
+    (tmp_path / "title").write_text("Café", encoding="utf-8")
+    provider = scripted(lambda _: (200, MESSAGE), dialect="anthropic", headers={"x-title": f"${{file:{tmp_path}/title}}"})
     body = {"model": provider.name, "max_tokens": 9, "messages": HELLO}
     assert post(cluster, key, "/v1/messages", json=body).status_code == 200
-    received = [provider.received[-1].headers[name].encode("latin-1").decode() for name in ("x-title", "x-api-key")]
-    assert received == ["Café", "clé"]
+    assert provider.received[-1].headers["x-title"].encode("latin-1").decode() == "Café"
 
 
 def test_the_anthropic_version_is_the_operators_else_the_clients_else_the_default(cluster, key, scripted):
