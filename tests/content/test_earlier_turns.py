@@ -83,6 +83,45 @@ def test_a_value_that_was_found_by_its_neighbour_stays_masked(screened, model):
         assert model.sent()["messages"][2]["content"] == "***"
 
 
+def test_a_mask_that_a_later_turn_has_added_stays_and_each_turn_takes_one_call(screened, model):
+    def by_context(request):
+        texts = [text.replace("Zelda", "[name]") for text in request.json()["texts"]]
+        masked = [text.replace("Rivendell", "[place]") for text in texts]
+        return 200, {"action": "GUARDRAIL_INTERVENED", "texts": masked if "That is her home" in texts else texts}
+
+    route = screened()
+    route.service.script = by_context
+    turns = ["Zelda is at Rivendell", "Noted", "That is her home", "Yes", "Thanks", "Welcome", "Bye"]
+    route.asked(*turns[:1])
+    route.asked(*turns[:3])
+    for length in (5, 7):
+        assert route.asked(turns[0], "Noted", "Go on") == [turns[0], "Noted", "Go on"]
+        assert model.sent()["messages"][0]["content"] == "[name] is at Rivendell"
+        assert route.asked(*turns[:length]) == turns[:length]
+        assert model.sent()["messages"][0]["content"] == "[name] is at [place]"
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_a_growing_conversation_never_loses_a_mask(screened, model, seed):
+    def by_context(request):
+        texts = request.json()["texts"]
+        hidden = {"a"} | {text[-1] for text in texts if "hide" in text}
+        masked = [" ".join("*" if word in hidden else word for word in text.split()) for text in texts]
+        return 200, {"action": "GUARDRAIL_INTERVENED", "texts": masked}
+
+    route, rng = screened(), random.Random(seed)
+    route.service.script = by_context
+    conversations = [(["a b c"], set()) for _ in range(3)]
+    for turn in range(30):
+        texts, masks = rng.choice(conversations)
+        texts += [f"{turn}.{n} " + rng.choice(["fine", "a b", "a c d", "hide-b", "hide-c", "hide-d"]) for n in range(2)]
+        route.asked(*texts)
+        sent = [it["content"].split() for it in model.sent()["messages"]]
+        now = {(n, place) for n, words in enumerate(sent) for place, word in enumerate(words) if word == "*"}
+        assert masks <= now and not any("a" in words for words in sent)
+        masks |= now
+
+
 def test_a_mask_stays_if_the_service_fails_open_on_the_whole_conversation(model, screened):
     def by_context(request):
         texts = request.json()["texts"]
@@ -103,6 +142,7 @@ def test_another_key_end_user_or_version_of_the_guardrail_starts_afresh(cluster,
     route = screened()
     assert (route.asked("one"), route.asked("one")) == (["one"], [])
     assert route.asked("one", key=cluster.admin.key()) == route.asked("one", user="ann") == ["one"]
+    assert route.asked("one", headers={"helicone-user-id": "bob"}) == ["one"]
     route.set("--timeout", "9s")
     assert (route.asked("one"), route.asked("one")) == (["one"], [])
     route.set("--only-new-messages", "false")

@@ -1,3 +1,3 @@
 //! The items that only Quorate's other crates use. They are unstable: any release may change them.
 
-pub use crate::memory::Memory;
+pub use crate::memory::{Change, Memory};

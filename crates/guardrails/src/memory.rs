@@ -11,29 +11,44 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 /// Four keys each, which makes 4 MiB.
 const ROWS: usize = 1 << 17;
-/// The findings take at most twice this.
+/// The entries take at most twice this.
 const GENERATION_BYTES_MAX: usize = 2 << 20;
 /// What an entry takes beside its findings, in a map that is half full.
-const ENTRY_BYTES: usize = 96;
+const ENTRY_BYTES: usize = 2 * size_of::<(u128, Entry)>() + 32;
 
 /// The outcomes of recently screened parts, in at most 8 MiB.
 pub struct Memory {
     /// The keys without findings, which are most. A new one may displace any other in its row.
     keys: Box<[[AtomicU64; 4]]>,
-    findings: Mutex<Generations>,
+    entries: Mutex<Generations>,
+}
+
+/// How an external service has changed a part.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Change {
+    /// Each time to the part with this hash.
+    Fixed(u64),
+    /// Not the same way each time, so the outcome depends on other parts.
+    Varying,
+}
+
+#[derive(Clone)]
+enum Entry {
+    Findings(Arc<[Found]>),
+    Change(Change),
 }
 
 /// When the newer generation is full, it replaces the older. An entry that is used moves to the newer.
 #[derive(Default)]
 struct Generations {
-    newer: HashMap<u128, Arc<[Found]>>,
+    newer: HashMap<u128, Entry>,
     newer_bytes: usize,
-    older: HashMap<u128, Arc<[Found]>>,
+    older: HashMap<u128, Entry>,
 }
 
 impl Default for Memory {
     fn default() -> Self {
-        Self { keys: (0..ROWS).map(|_| Default::default()).collect(), findings: Mutex::default() }
+        Self { keys: (0..ROWS).map(|_| Default::default()).collect(), entries: Mutex::default() }
     }
 }
 
@@ -41,7 +56,7 @@ impl Memory {
     /// Forgets all parts.
     pub fn clear(&self) {
         self.keys.as_flattened().iter().for_each(|slot| slot.store(0, Relaxed));
-        let _dropped_after_the_lock = std::mem::take(&mut *self.findings.lock());
+        let _dropped_after_the_lock = std::mem::take(&mut *self.entries.lock());
     }
 
     /// Returns whether a key was added, and has not been displaced.
@@ -63,29 +78,50 @@ impl Memory {
         (&self.keys[(key >> u64::BITS) as usize % ROWS], key as u64 | 1)
     }
 
+    /// Returns how a service has changed a part, unless that has been displaced.
+    #[must_use]
+    pub fn change(&self, key: u128) -> Option<Change> {
+        if let Entry::Change(change) = self.entry(key)? { Some(change) } else { None }
+    }
+
+    /// Notes a change, and undoes [`Self::add`], so that the part is unknown once the change is displaced.
+    pub fn set_change(&self, key: u128, change: Change) {
+        let (row, tag) = self.place_of(key);
+        row.iter().filter(|slot| slot.load(Relaxed) == tag).for_each(|slot| slot.store(0, Relaxed));
+        self.insert(key, Entry::Change(change));
+    }
+
     pub(crate) fn findings(&self, key: u128) -> Option<Arc<[Found]>> {
-        let mut generations = self.findings.lock();
-        if let Some(found) = generations.newer.get(&key) {
-            return Some(Arc::clone(found));
-        }
-        let found = generations.older.remove(&key)?;
-        drop(generations);
-        self.add_findings(key, Arc::clone(&found));
-        Some(found)
+        if let Entry::Findings(found) = self.entry(key)? { Some(found) } else { None }
     }
 
     pub(crate) fn add_findings(&self, key: u128, found: Arc<[Found]>) {
-        let bytes = ENTRY_BYTES + size_of_val(&*found);
+        self.insert(key, Entry::Findings(found));
+    }
+
+    fn entry(&self, key: u128) -> Option<Entry> {
+        let mut generations = self.entries.lock();
+        if let Some(entry) = generations.newer.get(&key) {
+            return Some(entry.clone());
+        }
+        let entry = generations.older.remove(&key)?;
+        drop(generations);
+        self.insert(key, entry.clone());
+        Some(entry)
+    }
+
+    fn insert(&self, key: u128, entry: Entry) {
+        let bytes = ENTRY_BYTES + if let Entry::Findings(found) = &entry { size_of_val(&**found) } else { 0 };
         // One part must not displace the findings of all others.
         if bytes > GENERATION_BYTES_MAX / 16 {
             return;
         }
-        let mut generations = self.findings.lock();
+        let mut generations = self.entries.lock();
         let oldest = (generations.newer_bytes + bytes > GENERATION_BYTES_MAX).then(|| {
             let older = std::mem::take(&mut generations.newer);
             std::mem::replace(&mut *generations, Generations { older, ..Generations::default() })
         });
-        generations.newer.insert(key, found);
+        generations.newer.insert(key, entry);
         generations.newer_bytes += bytes;
         drop((generations, oldest));
     }
@@ -108,5 +144,14 @@ mod tests {
         assert!(n_kept * size_of_val(&*found) <= 2 * GENERATION_BYTES_MAX && memory.findings(1).is_none());
         memory.clear();
         assert_eq!(Arc::strong_count(&found), 1);
+    }
+
+    #[test]
+    fn a_part_whose_change_is_displaced_does_not_count_as_passed() {
+        let memory = Memory::default();
+        memory.add(0);
+        memory.set_change(0, Change::Varying);
+        (1..50_000).for_each(|key| memory.set_change(key, Change::Fixed(1)));
+        assert!(memory.change(0).is_none() && !memory.contains(0));
     }
 }

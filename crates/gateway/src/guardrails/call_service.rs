@@ -105,7 +105,7 @@ impl External {
             let (mut changes, mut is_rest_clean) =
                 self.changes_by(via, spec, (document, &shown), screen).await?;
             let mut screened = self.apply(spec, (document, &body), &changes)?;
-            if is_rest_clean && new.as_ref().is_some_and(|new| new.needs_context(&screened)) {
+            if is_rest_clean && shown != body && new.as_ref().is_some_and(|new| new.note_varying(&screened)) {
                 let in_context;
                 (in_context, is_rest_clean) = self.changes_by(via, spec, (document, &body), screen).await?;
                 // If the second call fails open, it may have judged only a part of a text, so the first prevails.

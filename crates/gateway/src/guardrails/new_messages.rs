@@ -5,7 +5,7 @@ use bytes::Bytes;
 use quorate_catalog::{Guardrail, ObjectId};
 use quorate_dialect::internal::HashedRequest;
 use quorate_dialect::wire::JsonBody;
-use quorate_guardrails::internal::Memory;
+use quorate_guardrails::internal::{Change, Memory};
 use quorate_guardrails::service::Caller;
 use std::sync::Arc;
 
@@ -20,9 +20,7 @@ pub(crate) struct EarlierTurns {
 pub(super) struct NewMessages<'a> {
     memory: &'a Memory,
     whole: HashedRequest,
-    /// For the parts that the service has passed, and for those that it has changed.
     salt: u128,
-    changed_salt: u128,
 }
 
 impl EarlierTurns {
@@ -46,50 +44,50 @@ impl EarlierTurns {
             .into_iter()
             .chain([&*caller.route, spec.name.as_str()]);
         let salt = self.request.salt(names.map(str::as_bytes).chain([revisions.as_flattened()]));
-        let changed_salt = self.request.salt([&salt.to_le_bytes()[..]]);
-        Some(NewMessages { memory: &self.memory, whole: hashed(&self.request, body), salt, changed_salt })
+        Some(NewMessages { memory: &self.memory, whole: hashed(&self.request, body), salt })
     }
 }
 
 impl NewMessages<'_> {
-    /// Returns the request without the parts that the service has passed before.
+    /// Returns the request without the parts that the service has passed before. It stays whole if a part's outcome
+    /// depends on the others.
     pub(super) fn body(&self) -> Bytes {
-        self.whole.without(|hash| self.memory.contains(hash ^ self.salt) && !self.was_changed(hash))
+        let change = |hash: u128| self.memory.change(hash ^ self.salt);
+        if self.whole.parts().iter().any(|(_, hash)| change(*hash) == Some(Change::Varying)) {
+            return self.whole.body().bytes().clone();
+        }
+        self.whole.without(|hash| self.memory.contains(hash ^ self.salt) && change(hash).is_none())
     }
 
-    /// Returns whether the service has treated a part otherwise than when it changed it before. It may have found a
-    /// value by a neighbouring message, which it has not got this time.
-    pub(super) fn needs_context(&self, screened: &Bytes) -> bool {
-        let is_new = |before, after| !self.memory.contains(self.change(before, after));
-        self.outcomes(screened).any(|(before, after)| self.was_changed(before) && is_new(before, after))
+    /// Notes the parts that the service has treated otherwise than when it changed them before, and returns whether
+    /// there are any. It may have found a value by a neighbouring message, which it has not got this time.
+    pub(super) fn note_varying(&self, screened: &Bytes) -> bool {
+        let mut varying = self.outcomes(screened);
+        varying.retain(|(key, outcome)| self.memory.change(*key).is_some_and(|it| Some(it) != *outcome));
+        for (key, _) in &varying {
+            self.memory.set_change(*key, Change::Varying);
+        }
+        !varying.is_empty()
     }
 
     /// Remembers how the service has treated each part. Those that it has changed are sent again in each turn.
     pub(super) fn remember(&self, screened: &Bytes) {
-        for (before, after) in self.outcomes(screened) {
-            if before == after {
-                self.memory.add(before ^ self.salt);
-            } else {
-                self.memory.add(self.change(before, after));
-                self.memory.add(before ^ self.changed_salt);
+        for (key, outcome) in self.outcomes(screened) {
+            match (self.memory.change(key), outcome) {
+                (None, None) => self.memory.add(key),
+                (None, Some(change)) if !self.memory.contains(key) => self.memory.set_change(key, change),
+                (earlier, _) if earlier == outcome || earlier == Some(Change::Varying) => {}
+                _ => self.memory.set_change(key, Change::Varying),
             }
         }
     }
 
-    fn was_changed(&self, part: u128) -> bool {
-        self.memory.contains(part ^ self.changed_salt)
-    }
-
-    /// The rotation keeps an unchanged part's hashes from cancelling out.
-    const fn change(&self, before: u128, after: u128) -> u128 {
-        before ^ after.rotate_left(1) ^ self.changed_salt
-    }
-
-    /// Returns each part's hash before and after the service.
-    fn outcomes(&self, screened: &Bytes) -> impl Iterator<Item = (u128, u128)> {
+    /// Returns each part's key in the memory, and how the service has changed the part.
+    fn outcomes(&self, screened: &Bytes) -> Vec<(u128, Option<Change>)> {
         let after = hashed(&self.whole, screened);
         let both = self.whole.parts().iter().zip(after.parts());
-        both.map(|((_, before), (_, after))| (*before, *after)).collect::<Vec<_>>().into_iter()
+        both.map(|((_, old), (_, new))| (old ^ self.salt, (old != new).then_some(Change::Fixed(*new as u64))))
+            .collect()
     }
 }
 

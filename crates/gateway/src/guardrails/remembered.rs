@@ -1,8 +1,8 @@
 //! Hashes the parts of requests, and decides within which scope a node may remember what it found in them.
 
 use crate::node_context::NodeContext;
-use crate::request::Admitted;
-use quorate_catalog::Guardrail;
+use crate::request::{Admitted, Exchange};
+use quorate_catalog::{EndUser, Guardrail};
 use quorate_dialect::internal::HashedRequest;
 use quorate_dialect::wire::JsonBody;
 use quorate_guardrails::internal::Memory;
@@ -20,9 +20,13 @@ pub(crate) struct Remembered {
 }
 
 impl Remembered {
-    /// Hashes a body of this request. No other virtual key's has the same hashes.
-    pub(crate) fn hash(&self, request: &Admitted, body: JsonBody) -> HashedRequest {
-        let owner = request.payer.key.held_id().get().to_le_bytes();
+    /// Hashes a body of this request. No other virtual key or end user has the same hashes. So nobody can tell from
+    /// a response's delay what another has sent, and erasing one person leaves no other's body without its source.
+    pub(crate) fn hash(&self, exchange: &Exchange, request: &Admitted, body: JsonBody) -> HashedRequest {
+        let claimed =
+            if let EndUser::Is(id) = &request.payer.attribution.end_user { Some(id.as_str()) } else { None };
+        let end_user = claimed.or_else(|| exchange.labels.as_ref()?.end_user.as_deref()).unwrap_or_default();
+        let owner = [&request.payer.key.held_id().get().to_le_bytes()[..], end_user.as_bytes()].concat();
         HashedRequest::new(body, self.secret().unwrap_or_default(), &owner)
     }
 

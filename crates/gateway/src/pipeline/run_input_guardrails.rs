@@ -180,8 +180,8 @@ async fn screen_input(
     screen: &mut Screen,
 ) -> Result<(), RequestError> {
     let Services { node, remembered, .. } = services;
-    let (original, memory) =
-        (remembered.hash(request, request.indexed(&request.body)), remembered.memory(node, request));
+    let original = remembered.hash(exchange, request, request.indexed(&request.body));
+    let memory = remembered.memory(node, request);
     let salted = memory.map(|memory| (&**memory, salt_of(&original, guardrails)));
     let rewritten = (!screen.is_empty()).then(|| screen.screen_parts(&original, salted));
     if let Some(finding) = screen.findings.block() {

@@ -5,12 +5,10 @@ use crate::request::{Admitted, Exchange, trace_context};
 use axum::body::Body;
 use bytes::Bytes;
 use http_body::{Body as HttpBody, Frame, SizeHint};
-use quorate_catalog::EndUser;
 use quorate_catalog::internal::LEVEL_OPTIONS;
 use quorate_dialect::internal::HashedRequest;
 use quorate_records::internal::Turn;
 use quorate_records::{Bodies, Store};
-use std::ops::Range;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
@@ -47,8 +45,8 @@ impl Capture {
         } else {
             Bytes::copy_from_slice(&body[..body.len().min(CAPTURE_BYTES)])
         };
-        let parts = conversation(services, request, hashed)
-            .map(|it| parts_of(&it, exchange, request))
+        let parts = conversation(services, exchange, request, hashed)
+            .map(|it| it.parts().to_vec())
             .unwrap_or_default();
         Some(Box::new(Self { store, id, turn: Turn { request: kept, parts, response: Vec::new() } }))
     }
@@ -59,18 +57,10 @@ impl Capture {
     }
 }
 
-/// Only one person's requests share parts. Erasing them then leaves no other's without its source.
-fn parts_of(hashed: &HashedRequest, exchange: &Exchange, request: &Admitted) -> Vec<(Range<usize>, u128)> {
-    let claimed =
-        if let EndUser::Is(id) = &request.payer.attribution.end_user { Some(id.as_str()) } else { None };
-    let end_user = claimed.or_else(|| exchange.labels.as_ref()?.end_user.as_deref());
-    let salt = hashed.salt(end_user.map(str::as_bytes));
-    hashed.parts().iter().map(|(span, hash)| (span.clone(), hash ^ salt)).collect()
-}
-
 /// Returns a conversation with its parts, once every node can read bodies that share them.
 fn conversation(
     services: &Services,
+    exchange: &Exchange,
     request: &Admitted,
     screened: Option<HashedRequest>,
 ) -> Option<HashedRequest> {
@@ -81,7 +71,7 @@ fn conversation(
         && services.node.replica.membership().read().level() >= LEVEL_OPTIONS;
     is_shared.then(|| {
         let same = screened.filter(|it| std::ptr::eq(&**it.body().bytes(), &**body));
-        same.unwrap_or_else(|| remembered.hash(request, request.indexed(body)))
+        same.unwrap_or_else(|| remembered.hash(exchange, request, request.indexed(body)))
     })
 }
 
