@@ -1,9 +1,9 @@
 //! A JSON object whose values stay text, so that an edit changes no number and loses no field.
 
 use bytes::Bytes;
+use quorate_raw_json::RawValue;
 use serde::de::{Deserializer, Error as _, MapAccess, Visitor};
 use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::fmt;
 
@@ -186,5 +186,17 @@ impl<'de> Visitor<'de> for Object<'de> {
             self.fields.push((name, value.get().into()));
         }
         if self.repeats_name() { Err(A::Error::custom("a repeated field")) } else { Ok(self) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_message_stays_readable_whichever_field_an_edit_makes_the_first() {
+        let message = Bytes::from_static(br#"{"result":{"a":1,"$serde_json::private::RawValue":2}}"#);
+        let message = edited(&message, |envelope| envelope.edit("result", |result| result.remove("a")));
+        assert_eq!(Object::of(&message).get("result"), Some(r#"{"$serde_json::private::RawValue":2}"#));
     }
 }

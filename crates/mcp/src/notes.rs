@@ -4,8 +4,8 @@
 use crate::Message;
 use crate::json::{Object, edited, encode, items};
 use bytes::Bytes;
+use quorate_raw_json::RawValue;
 use serde::de::{Deserializer, MapAccess, Visitor};
-use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::fmt;

@@ -8,8 +8,8 @@ use crate::wire::normalise_base64;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use hmac::{Hmac, KeyInit, Mac};
+use quorate_raw_json::RawValueBuf;
 use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
 use sha2::Sha256;
 use std::fmt;
 
@@ -40,13 +40,13 @@ impl fmt::Debug for ReasoningKey {
 pub(crate) struct ReasoningState {
     /// Signed or redacted thinking blocks, in Anthropic's format.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) blocks: Vec<Box<RawValue>>,
+    pub(crate) blocks: Vec<RawValueBuf>,
     /// The text of `reasoning_content`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(crate) text: String,
     /// OpenRouter's `reasoning_details`, reasoning items of the Responses API, or Gemini's search steps.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) details: Vec<Box<RawValue>>,
+    pub(crate) details: Vec<RawValueBuf>,
     /// Gemini's thought signature.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) signature: Option<String>,

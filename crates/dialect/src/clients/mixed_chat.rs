@@ -13,7 +13,7 @@ use crate::wire::editable_json::Json;
 use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::request_error::InvalidRequest;
 use bytes::Bytes;
-use serde_json::value::RawValue;
+use quorate_raw_json::RawValue;
 use std::collections::BTreeSet;
 
 /// The fields of a Responses body that are copied instead of decoded.

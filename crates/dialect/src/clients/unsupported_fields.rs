@@ -5,7 +5,7 @@
 use crate::chat::request::builder::{Part, RequestBuilder, Tool};
 use crate::chat::request::decode_tools::WebSearch;
 use crate::wire::object_reader::ObjectReader;
-use serde_json::value::RawValue;
+use quorate_raw_json::RawValue;
 use std::collections::BTreeSet;
 
 /// A client's request, converted to the internal format.

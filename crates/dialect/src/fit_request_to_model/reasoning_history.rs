@@ -11,7 +11,7 @@ use crate::chat::sealed_reasoning_state::{ReasoningKey, ReasoningState, is_token
 use crate::providers::gemini::thought_signature::UNSIGNED;
 use crate::wire::editable_json::Json;
 use quorate_domain::ReasoningHistory;
-use serde_json::value::{RawValue, to_raw_value};
+use quorate_raw_json::{RawValue, RawValueBuf, to_raw_value};
 use serde_json::{Value, json};
 use std::mem;
 
@@ -67,7 +67,7 @@ impl Fit<'_> {
 }
 
 /// Removes the `index` by which a chat client joined a streamed block. Claude rejects unknown fields.
-fn without_index(block: Box<RawValue>) -> Box<RawValue> {
+fn without_index(block: RawValueBuf) -> RawValueBuf {
     let mut fields = Json::of(block.get().as_bytes());
     let edited = fields.remove("index").and_then(|_| RawValue::from_string(fields.to_string()).ok());
     edited.unwrap_or(block)

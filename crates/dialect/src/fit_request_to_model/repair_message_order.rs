@@ -167,7 +167,7 @@ fn result_as_text(ToolResult { call, mut parts, is_error }: ToolResult<'_>) -> T
 fn write_tools_as_text(turn: &mut Turn<'_>) {
     if let Turn::Assistant(Assistant { parts, calls, .. }) = turn {
         for call in calls.drain(..) {
-            parts.push(Part::text(format!("Call {}: {}({})", call.id, call.tool.name, call.arguments)));
+            parts.push(Part::text(format!("Call {}: {}({})", call.id, call.tool.name, call.arguments.get())));
             parts.extend(call.cache.map(Part::CacheMark));
         }
     } else if let Turn::Tool(ToolResult { call, parts, is_error }) = turn {

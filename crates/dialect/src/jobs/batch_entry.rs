@@ -19,10 +19,10 @@ use crate::wire::upstream_body::UpstreamBody;
 use crate::wire::{JsonBody, json_scan};
 use bytes::Bytes;
 use quorate_domain::Tokens;
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::json;
-use serde_json::value::RawValue;
 
 /// The fields that name an end user in OpenAI's APIs.
 pub const END_USER_FIELDS: &[&str] = &["safety_identifier", "user"];

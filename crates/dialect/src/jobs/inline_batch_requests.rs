@@ -9,9 +9,9 @@ use crate::wire::json_scan;
 use crate::wire::request_error::InvalidRequest;
 use crate::wire::splice::{Insert, apply_edits};
 use bytes::Bytes;
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
 use serde_json::json;
-use serde_json::value::RawValue;
 
 /// One request of a batch.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,8 +4,8 @@ use super::job_api::JobApi;
 use crate::wire::BodyFields;
 use crate::wire::percent_encoding::encode_segment;
 use bytes::Bytes;
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
-use serde_json::value::RawValue;
 
 /// One page of the list.
 #[derive(Clone, Debug, PartialEq, Eq)]

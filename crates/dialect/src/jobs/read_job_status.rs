@@ -5,8 +5,8 @@ use crate::chat::read_response;
 use crate::wire::BodyFields;
 use crate::wire::json_scan::span_of;
 use crate::wire::percent_encoding::encode_segment;
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::ops::Range;
 

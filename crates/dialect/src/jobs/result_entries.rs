@@ -9,9 +9,9 @@ use crate::operations::validate_and_rewrite_batch::request_id;
 use crate::wire::json_scan::span_of;
 use crate::wire::upstream_body::BodyFormat;
 use bytes::{Bytes, BytesMut};
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
 use serde_json::json;
-use serde_json::value::RawValue;
 use std::ops::Range;
 
 /// The longest line of a result file. A response with several generated images fits.

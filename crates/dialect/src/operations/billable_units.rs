@@ -4,8 +4,8 @@ use crate::api_and_operation_enums::operation::Operation;
 use crate::wire::json_scan::string_value;
 use crate::wire::multipart::Form;
 use crate::wire::request_error::InvalidRequest;
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 
 /// The fields in which compatible providers take the number of images.

@@ -14,7 +14,7 @@ use crate::wire::typed_fields::{StringField, non_null, optional_bool, optional_c
 use crate::wire::{json_scan, splice};
 use bytes::Bytes;
 use quorate_domain::Tokens;
-use serde_json::value::RawValue;
+use quorate_raw_json::RawValue;
 
 /// The error for a stream of several images, which would look complete if it failed after the first. OpenAI
 /// rejects such requests too.

@@ -3,8 +3,8 @@
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use bytes::Bytes;
+use quorate_raw_json::RawValue;
 use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 
 const BASE64_ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";

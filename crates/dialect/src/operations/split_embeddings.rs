@@ -2,9 +2,9 @@
 
 use crate::wire::json_scan::borrowed_value::Node;
 use bytes::Bytes;
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
 use serde_json::json;
-use serde_json::value::RawValue;
 use std::ops::Range;
 
 /// The most requests into which one is split. OpenAI takes this many inputs, and some models take only one.

@@ -5,8 +5,8 @@
 
 use crate::api_and_operation_enums::operation::Operation;
 use bytes::Bytes;
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
-use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 
 /// The fields that `verbose_json` has and `json` lacks.

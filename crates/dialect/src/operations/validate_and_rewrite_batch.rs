@@ -12,9 +12,9 @@ use crate::wire::json_scan;
 use crate::wire::request_error::InvalidRequest;
 use crate::wire::splice::{Insert, apply_edits};
 use bytes::Bytes;
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
-use serde_json::value::RawValue;
 
 /// The call that creates a batch (<https://platform.openai.com/docs/api-reference/batch/create>).
 ///

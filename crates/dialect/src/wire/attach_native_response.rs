@@ -15,8 +15,8 @@
 use super::sse;
 use bytes::Bytes;
 use memchr::memmem::Finder;
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
-use serde_json::value::RawValue;
 use std::sync::LazyLock;
 
 /// A chunk that counts as one token. No client sees it.

@@ -11,8 +11,8 @@ pub(super) mod same_as_serde_json;
 mod validate;
 
 use super::byte_masks::{Block, positions};
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::ops::Range;
 use validate::end_of_plain_string;

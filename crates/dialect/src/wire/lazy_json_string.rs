@@ -1,8 +1,8 @@
 //! A string that stays in its JSON form until its content is needed.
 
 use super::json_scan::string_value;
+use quorate_raw_json::RawValue;
 use serde::Serialize;
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 
 /// A text of a request. Most are copied to the provider without being unescaped.

@@ -2,9 +2,9 @@
 
 use super::json_scan::borrowed_value::Node;
 use super::request_error::Untranslatable;
+use quorate_raw_json::RawValue;
 use serde::Serialize;
 use serde::de::{Deserialize, Deserializer, Error as _, MapAccess, Visitor};
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;

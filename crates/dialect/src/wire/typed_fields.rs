@@ -4,8 +4,8 @@ use super::json_scan;
 use super::request_error::InvalidRequest;
 use super::splice::{Edit, Insert};
 use bytes::Bytes;
+use quorate_raw_json::RawValue;
 use serde::{Deserialize, Deserializer};
-use serde_json::value::RawValue;
 use std::ops::Range;
 
 /// A string field of a body: the byte range of its value, including the quotes, and its text.

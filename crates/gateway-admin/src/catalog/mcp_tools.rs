@@ -18,10 +18,10 @@ use quorate_catalog::{Catalog, Change, McpEdit, McpServer, ServerAccess, Text, T
 use quorate_domain::{KeyId, Name, Subject, UnitPrice};
 use quorate_mcp::internal::{INSTRUCTIONS, fault_of_tool};
 use quorate_mcp::{ItemKind, names};
+use quorate_raw_json::{RawValue, RawValueBuf};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -51,10 +51,10 @@ struct McpTool {
     /// Identifies this version, for its approval.
     digest: String,
     #[schemars(with = "serde_json::Value")]
-    definition: Option<Box<RawValue>>,
+    definition: Option<RawValueBuf>,
     /// The version that a changed tool would replace.
     #[schemars(with = "serde_json::Value")]
-    approved_definition: Option<Box<RawValue>>,
+    approved_definition: Option<RawValueBuf>,
 }
 
 #[derive(Deserialize, JsonSchema)]

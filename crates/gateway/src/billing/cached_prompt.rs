@@ -9,9 +9,9 @@ use quorate_dialect::internal::is_google_name;
 use quorate_dialect::wire::JsonBody;
 use quorate_dialect::{ClientApi, Dialect, Operation, UpstreamBody, UrlParams};
 use quorate_domain::{Span, Tokens};
+use quorate_raw_json::RawValue;
 use quorate_rules::internal::Purpose;
 use serde_json::Value;
-use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 
 const RESPONSE_BYTES_MAX: usize = 64 << 10;

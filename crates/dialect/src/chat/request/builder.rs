@@ -3,9 +3,9 @@
 use super::decode_tools::{CallForm, WebSearch};
 use crate::wire::JsonBody;
 use crate::wire::lazy_json_string::Text;
+use quorate_raw_json::{RawValue, to_raw_value};
 use serde::Serialize;
 use serde_json::json;
-use serde_json::value::{RawValue, to_raw_value};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 

@@ -2,8 +2,8 @@
 
 use crate::wire::json_scan::string_value;
 use crate::wire::request_error::Untranslatable;
+use quorate_raw_json::RawValue;
 use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 

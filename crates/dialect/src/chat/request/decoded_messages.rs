@@ -10,8 +10,8 @@ use super::full_decode::{self, Assistant, ToolResult, Turn, arguments_object};
 use super::prompt_token_bound::normalisation_growth;
 use crate::chat::sealed_reasoning_state::ReasoningState;
 use crate::wire::lazy_json_string::Text;
+use quorate_raw_json::RawValue;
 use serde::Serialize;
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::io;
 

@@ -11,8 +11,8 @@ use crate::wire::json_scan::string_value;
 use crate::wire::lazy_json_string::Text;
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
+use quorate_raw_json::{RawValue, RawValueBuf, to_raw_value};
 use serde::Deserialize;
-use serde_json::value::{RawValue, to_raw_value};
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
@@ -79,7 +79,7 @@ pub(crate) struct Call<'a> {
     pub(crate) id: Cow<'a, str>,
     pub(crate) tool: ToolName<'a>,
     /// Always a JSON object.
-    pub(crate) arguments: Box<RawValue>,
+    pub(crate) arguments: RawValueBuf,
     /// Anthropic's `cache_control`.
     pub(crate) cache: Option<&'a RawValue>,
 }
@@ -269,9 +269,9 @@ fn call(wire: WireCall<'_>) -> Result<Call<'_>, Untranslatable> {
 
 /// Converts a call's arguments to an object. Invalid arguments, such as those truncated by the output limit,
 /// are wrapped in `INVALID_JSON`, as Anthropic's guide to tool streaming recommends.
-pub(crate) fn arguments_object(arguments: &str) -> Box<RawValue> {
+pub(crate) fn arguments_object(arguments: &str) -> RawValueBuf {
     let arguments = if arguments.trim().is_empty() { "{}" } else { arguments };
-    match serde_json::from_str::<Box<RawValue>>(arguments) {
+    match serde_json::from_str::<RawValueBuf>(arguments) {
         Ok(object) if object.get().starts_with('{') => object,
         Ok(_) | Err(_) => {
             to_raw_value(&serde_json::json!({ "INVALID_JSON": arguments })).expect("a string serialises")

@@ -3,9 +3,9 @@
 use super::builder::{Content, Part, RequestBuilder, Tool};
 use super::image_url_media_type::{is_image_url, points_to_image};
 use crate::wire::json_scan::borrowed_value::Node;
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
 use serde::de::{DeserializeSeed, Deserializer, Error as _, IgnoredAny, MapAccess, SeqAccess, Visitor};
-use serde_json::value::RawValue;
 use std::fmt;
 
 /// Counts of a conversation's content other than text.

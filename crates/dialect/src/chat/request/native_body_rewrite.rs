@@ -8,8 +8,8 @@ use crate::wire::typed_fields::{StringField, keep_null, required_string};
 use crate::wire::{JsonBody, json_scan};
 use bytes::Bytes;
 use quorate_domain::Tokens;
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
-use serde_json::value::RawValue;
 use std::ops::Range;
 
 /// A client's original request body, with the positions of its model name and output limit.

@@ -13,8 +13,8 @@ use crate::wire::typed_fields::{
 use crate::wire::{JsonBody, json_scan};
 use bytes::Bytes;
 use quorate_domain::Tokens;
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
-use serde_json::value::RawValue;
 
 /// The limit on choices. No provider allows more; a larger number is a mistake or an attack on the bound.
 const CHOICES_MAX: u64 = 128;

@@ -3,8 +3,8 @@
 use super::ChatRequest;
 use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::json_scan::string_value;
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 
 #[derive(Deserialize)]

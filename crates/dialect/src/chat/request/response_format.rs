@@ -1,7 +1,7 @@
 //! Reads the kind of a chat request's `response_format`.
 
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 
 /// The requested response format.

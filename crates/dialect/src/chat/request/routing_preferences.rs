@@ -6,7 +6,7 @@
 use super::scan_top_level_fields::Fields;
 use crate::wire::json_scan;
 use bytes::Bytes;
-use serde_json::value::RawValue;
+use quorate_raw_json::RawValue;
 use std::ops::Range;
 
 /// A request's `models` and `provider` fields, each as JSON text.

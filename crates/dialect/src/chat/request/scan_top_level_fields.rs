@@ -8,10 +8,10 @@ use crate::wire::JsonBody;
 use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::request_error::InvalidRequest;
 use crate::wire::typed_fields::{StringField, body_as_str, optional_string};
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, Visitor};
 use serde_json::error::Category;
-use serde_json::value::RawValue;
 use std::fmt;
 
 /// The top-level fields of a request. A missing field is `None`; a `null` field is `Some`.

@@ -5,8 +5,8 @@ use super::default_id_and_model::ResponseMetadata;
 use super::finish_reason::Finish;
 use super::usage_builder::UsageBuilder;
 use bytes::Bytes;
+use quorate_raw_json::{RawValue, RawValueBuf, to_raw_value};
 use serde::Serialize;
-use serde_json::value::{RawValue, to_raw_value};
 use std::borrow::Cow;
 
 #[derive(Serialize)]
@@ -81,7 +81,7 @@ pub(crate) struct ResponseBuilder<'a> {
     pub(crate) reasoning_content: String,
     /// The reasoning items of the Responses API.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) reasoning_details: Vec<Box<RawValue>>,
+    pub(crate) reasoning_details: Vec<RawValueBuf>,
     /// Signed reasoning, which the client must send back with its next request.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) thinking_blocks: Vec<Cow<'a, RawValue>>,

@@ -11,8 +11,8 @@ use crate::wire::editable_json::Json;
 use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::openai_error_body::{ErrorBody, ErrorKind};
 use bytes::Bytes;
+use quorate_raw_json::RawValue;
 use serde::de::IgnoredAny;
-use serde_json::value::RawValue;
 
 /// Summarises a decoded response with a success status, and gives its finish reasons OpenAI's words.
 ///

@@ -1,7 +1,7 @@
 //! Reads a chunk's choices to find which of them finish, and whether any adds content.
 
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
-use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 
 /// A chunk's effect on the length of the response.

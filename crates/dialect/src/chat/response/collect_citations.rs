@@ -5,7 +5,7 @@
 
 use super::citation::{CITATION_BYTES_MAX, Citation, CitationList, keep_text};
 use crate::wire::json_scan::borrowed_value::Node;
-use serde_json::value::RawValue;
+use quorate_raw_json::RawValue;
 use std::mem;
 
 /// The most listed sources that are read.

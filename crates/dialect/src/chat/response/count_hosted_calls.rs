@@ -4,10 +4,10 @@ use super::unknown_counters::UnknownCounters;
 use crate::wire::json_scan::borrowed_value::Node;
 use memchr::memmem::Finder;
 use quorate_domain::{HostedTool, ToolCalls};
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
-use serde_json::value::RawValue;
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 

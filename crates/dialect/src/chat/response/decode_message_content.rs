@@ -1,9 +1,9 @@
 //! Decodes a response message's `content`: a string, or Mistral's list of text and thinking parts.
 
 use crate::wire::json_scan::borrowed_value::Node;
+use quorate_raw_json::RawValue;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
-use serde_json::value::RawValue;
 
 /// The text and reasoning of a message or of a delta.
 #[derive(Debug, Default)]

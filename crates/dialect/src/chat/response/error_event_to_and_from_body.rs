@@ -4,8 +4,8 @@ use super::read_usage_and_error::Envelope;
 use crate::wire::openai_error_body::{ErrorBody, ErrorKind};
 use crate::wire::sse::{DONE, Event};
 use bytes::Bytes;
+use quorate_raw_json::RawValue;
 use serde::Serialize;
-use serde_json::value::RawValue;
 
 #[derive(Serialize)]
 struct ErrorEnvelope<'a> {

@@ -7,8 +7,8 @@ use super::provider_error::ProviderError;
 use crate::chat::request::decode_tools::CallForm;
 use crate::chat::sealed_reasoning_state::is_token;
 use crate::wire::json_scan;
+use quorate_raw_json::{RawValue, RawValueBuf};
 use serde::{Deserialize, Deserializer};
-use serde_json::value::RawValue;
 
 /// A buffered chat response.
 #[derive(Deserialize)]
@@ -121,11 +121,11 @@ pub(crate) struct Chunk<'a> {
 #[derive(Default, Deserialize)]
 pub(crate) struct ChunkChoice {
     #[serde(default)]
-    pub(super) error: Option<Box<RawValue>>,
+    pub(super) error: Option<RawValueBuf>,
     #[serde(default, deserialize_with = "null_as_default")]
     pub(crate) delta: ParsedDelta,
     #[serde(default)]
-    pub(crate) logprobs: Option<Box<RawValue>>,
+    pub(crate) logprobs: Option<RawValueBuf>,
     #[serde(default)]
     pub(crate) finish_reason: Option<String>,
     #[serde(default)]
@@ -136,7 +136,7 @@ pub(crate) struct ChunkChoice {
 #[derive(Debug, Default, Deserialize)]
 pub(crate) struct ParsedDelta {
     #[serde(default)]
-    pub(crate) annotations: Option<Box<RawValue>>,
+    pub(crate) annotations: Option<RawValueBuf>,
     #[serde(default)]
     pub(crate) content: MessageContent,
     #[serde(default)]

@@ -5,8 +5,8 @@ use super::unknown_counters::UnknownCounters;
 use super::usage_extensions::OtherModelUsage;
 use crate::wire::json_scan::borrowed_value::Node;
 use quorate_domain::Tokens;
+use quorate_raw_json::RawValue;
 use serde::Serialize;
-use serde_json::value::RawValue;
 
 /// The model of an `image_generation` tool that names none.
 const TOOL_MODEL_DEFAULT: &str = "gpt-image-2.6-sunburst";

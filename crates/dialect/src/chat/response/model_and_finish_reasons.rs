@@ -1,8 +1,8 @@
 //! Reads which model responded and why it stopped. Only traces need that, so billing does not read it.
 
 use super::chunk_progress::Choices;
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
-use serde_json::value::RawValue;
 
 /// How a response came about, by the provider's account.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -3,8 +3,8 @@
 use super::unknown_counters::UnknownCounters;
 use super::usage_extensions::{CacheCreation, CostField, OtherModelUsage, ServerToolUse, StatedCost};
 use quorate_domain::{BilledUnits, HostedTool, InferenceRegion, NanoUsd, ServiceTier, Tokens, ToolCalls};
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
-use serde_json::value::RawValue;
 use std::time::Duration;
 
 /// The most tokens of one class that a provider is believed to have used.

@@ -1,7 +1,7 @@
 //! An error as a provider reports it, and the HTTP status that it stands for.
 
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
-use serde_json::value::RawValue;
 
 /// An error reported by a provider.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -6,8 +6,8 @@
 mod watch;
 
 use crate::wire::json_scan::borrowed_value::Node;
+use quorate_raw_json::RawValue;
 use serde::Serialize;
-use serde_json::value::RawValue;
 
 /// The most counters that are kept of one response.
 const COUNTERS_MAX: usize = 8;

@@ -2,8 +2,8 @@
 //! models and the provider's own bill. Translated responses write them and `usage.rs` reads them.
 
 use quorate_domain::{HostedTool, NanoUsd, Tokens, ToolCalls};
+use quorate_raw_json::RawValue;
 use serde::{Deserialize, Serialize, Serializer};
-use serde_json::value::RawValue;
 use std::fmt;
 
 /// The highest plausible cost of one response, in US dollars.

@@ -8,9 +8,9 @@ use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::json_scan::string_value;
 use crate::wire::lazy_json_string::Text;
 use crate::wire::request_error::Untranslatable;
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 
 const CONTENT: &str = "messages.content";

@@ -8,8 +8,8 @@ use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use quorate_domain::EndUserId;
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 
 /// The fields that only Anthropic has, and without which the request would mean something else.

@@ -8,9 +8,9 @@ use crate::chat::response::decode_message_content::{first_reasoning, non_empty};
 use crate::chat::response::finish_reason::{Finish, early_end, leaves_text_whole};
 use crate::chat::response::full_decode::{self, Choice, Completion, call_id};
 use bytes::Bytes;
+use quorate_raw_json::{RawValue, RawValueBuf};
 use serde::Serialize;
 use serde_json::Value;
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 
 /// A complete message, or the initial one in a `message_start` event.
@@ -49,14 +49,14 @@ pub(super) enum Block<'a> {
     ToolUse {
         id: Cow<'a, str>,
         name: Cow<'a, str>,
-        input: Box<RawValue>,
+        input: RawValueBuf,
     },
     #[serde(untagged)]
     Native(&'a RawValue),
 }
 
 /// Returns `{}`.
-pub(super) fn empty_object() -> Box<RawValue> {
+pub(super) fn empty_object() -> RawValueBuf {
     RawValue::from_string("{}".to_owned()).expect("the literal is valid JSON")
 }
 

@@ -7,8 +7,8 @@ use crate::chat::request::decode_tools::WebSearch;
 use crate::clients::unsupported_fields::ToolList;
 use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::request_error::Untranslatable;
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 
 pub(super) fn decode_tool<'a>(

@@ -1,8 +1,8 @@
 //! Encodes usage for a Messages API client.
 
 use crate::chat::response::parse_usage::ReportedUsage;
+use quorate_raw_json::RawValue;
 use serde::Serialize;
-use serde_json::value::RawValue;
 
 /// The token usage of a message. Cache reads and writes are not part of `input_tokens`.
 #[derive(Clone, Copy, Debug, Default, Serialize)]

@@ -3,8 +3,8 @@
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use bytes::Bytes;
+use quorate_raw_json::RawValue;
 use serde::Serialize;
-use serde_json::value::RawValue;
 
 /// Fields that chat lacks, or whose effect a completion cannot show, each with the value that disables it.
 const UNSUPPORTED: [(&str, &str); 7] = [

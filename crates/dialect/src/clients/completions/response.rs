@@ -4,8 +4,8 @@ use crate::chat::response::finish_reason::early_end;
 use crate::chat::response::full_decode::ParsedDelta;
 use crate::wire::object_reader::ObjectReader;
 use bytes::Bytes;
+use quorate_raw_json::RawValue;
 use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
 
 /// A choice of a buffered chat completion or of a chunk.
 #[derive(Deserialize)]

@@ -14,9 +14,9 @@ use crate::wire::splice::{Insert, apply_edits};
 use crate::wire::typed_fields::body_as_str;
 use crate::wire::upstream_body::UpstreamBody;
 use bytes::Bytes;
+use quorate_raw_json::RawValue;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use serde_json::value::RawValue;
 use std::collections::BTreeSet;
 use std::ops::Range;
 

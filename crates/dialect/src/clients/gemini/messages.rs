@@ -10,9 +10,9 @@ use crate::providers::gemini::thought_signature::UNSIGNED;
 use crate::wire::json_scan::string_value;
 use crate::wire::lazy_json_string::Text;
 use crate::wire::request_error::Untranslatable;
+use quorate_raw_json::{RawValue, to_raw_value};
 use serde::Deserialize;
 use serde_json::json;
-use serde_json::value::{RawValue, to_raw_value};
 use std::borrow::Cow;
 
 const PARTS: &str = "contents.parts";

@@ -4,8 +4,8 @@ use super::schema_conversion::json_schema;
 use crate::chat::request::builder::{ResponseFormat, Schema};
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
+use quorate_raw_json::{RawValue, to_raw_value};
 use serde_json::json;
-use serde_json::value::{RawValue, to_raw_value};
 use std::borrow::Cow;
 
 /// The generation parameters of a request.

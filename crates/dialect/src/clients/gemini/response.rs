@@ -7,8 +7,8 @@ use crate::chat::response::finish_reason::{Finish, early_end};
 use crate::chat::response::full_decode::{Completion, Message, call_id};
 use crate::providers::gemini::logprobs::LogprobsResult;
 use bytes::Bytes;
+use quorate_raw_json::{RawValue, RawValueBuf};
 use serde::Serialize;
-use serde_json::value::RawValue;
 
 /// A buffered response, or one event of a stream.
 #[derive(Serialize)]
@@ -61,7 +61,7 @@ pub(super) struct Part {
 pub(super) struct Call {
     id: String,
     name: String,
-    args: Box<RawValue>,
+    args: RawValueBuf,
 }
 
 impl Part {

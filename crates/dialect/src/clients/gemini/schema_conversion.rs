@@ -5,7 +5,7 @@
 
 use crate::wire::editable_json::Json;
 use crate::wire::walk_json_schema::visit_schemas;
-use serde_json::value::RawValue;
+use quorate_raw_json::RawValue;
 use std::borrow::Cow;
 
 /// The keywords whose numbers that format writes as strings.

@@ -6,8 +6,8 @@ use crate::chat::request::decode_tools::WebSearch;
 use crate::clients::unsupported_fields::ToolList;
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::collections::HashSet;
 

@@ -3,9 +3,9 @@
 use crate::chat::request::decode_tools::CallForm;
 use crate::chat::request::full_decode::arguments_object;
 use crate::chat::response::full_decode::CalledTool;
+use quorate_raw_json::RawValueBuf;
 use serde::Serialize;
 use serde_json::Value;
-use serde_json::value::RawValue;
 
 /// The arguments of a tool call that has none. Clients parse the arguments as JSON.
 pub(super) const NO_ARGUMENTS: &str = "{}";
@@ -31,7 +31,7 @@ pub(super) struct CallItem {
 enum Payload {
     Function { arguments: String },
     Custom { input: String },
-    ToolSearch { execution: &'static str, arguments: Box<RawValue> },
+    ToolSearch { execution: &'static str, arguments: RawValueBuf },
 }
 
 impl CallItem {

@@ -3,8 +3,8 @@
 //! Such state cannot be translated for another provider.
 
 use crate::wire::json_scan::borrowed_value::Node;
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
-use serde_json::value::RawValue;
 
 /// A request's dependencies on state outside its body.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -1,13 +1,13 @@
 //! Converts a chat response's log probabilities for a Responses API client.
 
+use quorate_raw_json::{RawValue, RawValueBuf};
 use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
 
 /// The log probability of one token, with its alternatives.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub(super) struct Logprob {
-    token: Box<RawValue>,
-    logprob: Box<RawValue>,
+    token: RawValueBuf,
+    logprob: RawValueBuf,
     /// The token's bytes. A chat response may have `null` here, but this API always has a list.
     #[serde(default, deserialize_with = "list_or_null")]
     bytes: Vec<u8>,

@@ -7,8 +7,8 @@ use crate::clients::unsupported_fields::DecodedRequest;
 use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 
 /// Fields with the same name and meaning in the Responses and chat APIs.

@@ -20,8 +20,8 @@ use crate::chat::response::provider_error::ProviderError;
 use crate::wire::attach_native_response;
 use crate::wire::sse::{self, Event};
 use memchr::memmem::Finder;
+use quorate_raw_json::RawValue;
 use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
 use std::mem;
 use std::sync::LazyLock;
 

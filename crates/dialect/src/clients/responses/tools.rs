@@ -8,9 +8,9 @@ use crate::chat::request::decode_tools::{CallForm, WebSearch};
 use crate::clients::unsupported_fields::ToolList;
 use crate::wire::json_scan::string_value;
 use crate::wire::request_error::Untranslatable;
+use quorate_raw_json::{RawValue, to_raw_value};
 use serde::Deserialize;
 use serde_json::Value;
-use serde_json::value::{RawValue, to_raw_value};
 use std::borrow::Cow;
 use std::collections::HashSet;
 

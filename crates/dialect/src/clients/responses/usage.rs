@@ -1,8 +1,8 @@
 //! Encodes usage for a Responses API client.
 
 use crate::chat::response::parse_usage::ReportedUsage;
+use quorate_raw_json::RawValue;
 use serde::Serialize;
-use serde_json::value::RawValue;
 
 #[derive(Clone, Copy, Debug, Serialize)]
 pub(super) struct Usage {

@@ -3,8 +3,8 @@
 use crate::chat::response::parse_usage::{ReportedUsage, Usage};
 use crate::chat::response::unknown_counters::UnknownCounters;
 use quorate_domain::Tokens;
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
-use serde_json::value::RawValue;
 
 #[derive(Deserialize)]
 struct Done<'a> {

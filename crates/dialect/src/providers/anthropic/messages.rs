@@ -5,8 +5,8 @@ use crate::chat::request::decode_content_parts::{Part, Source};
 use crate::chat::request::full_decode::{Assistant, Call, ToolResult, Turn};
 use crate::wire::lazy_json_string::Text;
 use crate::wire::request_error::Untranslatable;
+use quorate_raw_json::{RawValue, RawValueBuf};
 use serde::Serialize;
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 
 /// A content block.
@@ -27,7 +27,7 @@ pub(super) enum Block<'a> {
     ToolUse {
         id: Cow<'a, str>,
         name: Cow<'a, str>,
-        input: Box<RawValue>,
+        input: RawValueBuf,
     },
     ToolResult {
         tool_use_id: Cow<'a, str>,
@@ -47,7 +47,7 @@ pub(super) enum Content<'a> {
         #[serde(skip_serializing_if = "Option::is_none")]
         cache_control: Option<&'a RawValue>,
     },
-    Thinking(Box<RawValue>),
+    Thinking(RawValueBuf),
 }
 
 /// The source of an image or a document.

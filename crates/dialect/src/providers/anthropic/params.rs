@@ -2,8 +2,8 @@
 
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
+use quorate_raw_json::RawValue;
 use serde::Serialize;
-use serde_json::value::RawValue;
 
 /// The highest temperature that Anthropic accepts. OpenAI accepts up to 2.
 const TEMPERATURE_MAX: f64 = 1.0;

@@ -6,8 +6,8 @@ use crate::chat::response::citation::Citation;
 use crate::chat::response::default_id_and_model::ResponseMetadata;
 use crate::wire::json_scan::borrowed_value::Node;
 use bytes::Bytes;
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 
 /// The ways to cite a document: the unit in its URI, the citation's type, and the fields of the range.

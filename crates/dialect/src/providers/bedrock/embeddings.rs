@@ -12,8 +12,8 @@ use crate::wire::request_error::Untranslatable;
 use crate::wire::translated_request::TranslatedRequest;
 use bytes::Bytes;
 use quorate_domain::Tokens;
+use quorate_raw_json::RawValue;
 use serde::Serialize;
-use serde_json::value::RawValue;
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]

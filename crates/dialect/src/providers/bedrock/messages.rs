@@ -8,8 +8,8 @@ use crate::wire::lazy_json_string::Text;
 use crate::wire::request_error::Untranslatable;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use quorate_raw_json::{RawValue, RawValueBuf};
 use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
@@ -237,7 +237,7 @@ enum MediaSource<'a> {
 pub(super) struct ToolUse<'a> {
     pub(super) tool_use_id: Cow<'a, str>,
     pub(super) name: Cow<'a, str>,
-    pub(super) input: Box<RawValue>,
+    pub(super) input: RawValueBuf,
 }
 
 /// The result of a tool call.

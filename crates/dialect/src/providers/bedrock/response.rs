@@ -6,8 +6,8 @@ use crate::chat::response::citation::Citation;
 use crate::chat::response::default_id_and_model::ResponseMetadata;
 use crate::wire::json_scan::borrowed_value::Node;
 use bytes::Bytes;
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
-use serde_json::value::RawValue;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]

@@ -9,8 +9,8 @@ use crate::wire::aws_event_stream::Message;
 use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::openai_error_body::{ErrorBody, ErrorKind};
 use crate::wire::sse::{write_json_event, write_keep_alive};
+use quorate_raw_json::RawValueBuf;
 use serde::Deserialize;
-use serde_json::value::RawValue;
 
 /// The state of a stream being decoded.
 #[derive(Debug)]
@@ -56,9 +56,9 @@ struct Delta {
     #[serde(default)]
     reasoning_content: Option<ReasoningDelta>,
     #[serde(default)]
-    citation: Option<Box<RawValue>>,
+    citation: Option<RawValueBuf>,
     #[serde(default)]
-    citations_content: Option<Box<RawValue>>,
+    citations_content: Option<RawValueBuf>,
 }
 
 #[derive(Deserialize)]

@@ -2,8 +2,8 @@
 
 use super::messages::CachePoint;
 use crate::chat::request::decode_tools::{Tool, ToolChoice};
+use quorate_raw_json::RawValue;
 use serde::Serialize;
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 
 /// The `toolConfig` object.

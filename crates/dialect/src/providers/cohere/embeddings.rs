@@ -6,8 +6,8 @@ use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use crate::wire::translated_request::TranslatedRequest;
 use bytes::Bytes;
+use quorate_raw_json::RawValue;
 use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 
 /// The most texts that Cohere accepts in one request.

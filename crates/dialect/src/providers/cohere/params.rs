@@ -2,8 +2,8 @@
 
 use crate::chat::request::full_decode::ResponseFormat;
 use crate::wire::request_error::Untranslatable;
+use quorate_raw_json::RawValue;
 use serde::Serialize;
-use serde_json::value::RawValue;
 
 /// The highest temperature that Cohere accepts. OpenAI accepts up to 2.
 pub(super) const TEMPERATURE_MAX: f64 = 1.0;

@@ -6,8 +6,8 @@ use super::tools::Tools;
 use crate::chat::request::full_decode::{ParsedRequest, ResponseFormat};
 use crate::wire::request_error::Untranslatable;
 use crate::wire::translated_request::TranslatedRequest;
+use quorate_raw_json::RawValue;
 use serde::Serialize;
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::mem;
 

@@ -5,8 +5,8 @@ use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use crate::wire::translated_request::TranslatedRequest;
 use bytes::Bytes;
+use quorate_raw_json::{RawValue, to_raw_value};
 use serde::{Deserialize, Serialize};
-use serde_json::value::{RawValue, to_raw_value};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 

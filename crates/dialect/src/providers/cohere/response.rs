@@ -7,8 +7,8 @@ use crate::chat::response::citation::Citation;
 use crate::chat::response::default_id_and_model::ResponseMetadata;
 use crate::wire::json_scan::borrowed_value::Node;
 use bytes::Bytes;
+use quorate_raw_json::RawValueBuf;
 use serde::Deserialize;
-use serde_json::value::RawValue;
 
 #[derive(Deserialize)]
 struct ChatResponse<'a> {
@@ -29,7 +29,7 @@ struct Message {
     #[serde(default)]
     tool_calls: Option<Vec<Call>>,
     #[serde(default)]
-    citations: Option<Box<RawValue>>,
+    citations: Option<RawValueBuf>,
 }
 
 #[derive(Default, Deserialize)]

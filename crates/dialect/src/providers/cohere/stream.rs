@@ -8,8 +8,8 @@ use crate::chat::response::decode_message_content::non_empty;
 use crate::chat::response::default_id_and_model::ResponseMetadata;
 use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::sse::{Event, write_json_event, write_keep_alive};
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
-use serde_json::value::RawValue;
 
 /// The state of a stream being decoded.
 #[derive(Debug)]

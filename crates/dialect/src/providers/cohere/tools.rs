@@ -1,8 +1,8 @@
 //! Encodes tool definitions and the tool choice for Cohere.
 
 use crate::chat::request::decode_tools::{Tool, ToolChoice};
+use quorate_raw_json::RawValue;
 use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 
 /// The tool fields of a request.

@@ -3,8 +3,8 @@
 use crate::chat::response::unknown_counters::UnknownCounters;
 use crate::chat::response::usage_builder::UsageBuilder;
 use crate::wire::json_scan::token_count;
+use quorate_raw_json::RawValue;
 use serde::{Deserialize, Deserializer};
-use serde_json::value::RawValue;
 
 /// The `usage` object of a chat response, or the `meta` object of an embeddings response.
 #[derive(Debug, Default, Deserialize)]

@@ -4,7 +4,7 @@
 
 use crate::chat::response::citation::{Citation, CitationList, keep_text};
 use crate::wire::json_scan::borrowed_value::Node;
-use serde_json::value::RawValue;
+use quorate_raw_json::RawValue;
 
 /// The text and the sources of a response so far.
 #[derive(Debug, Default)]

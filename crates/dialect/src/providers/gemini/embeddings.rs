@@ -10,9 +10,9 @@ use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use crate::wire::translated_request::TranslatedRequest;
 use bytes::Bytes;
+use quorate_raw_json::RawValue;
 use request_serde_types::{Batch, Content, Request, Text};
 use serde::Deserialize;
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 
 /// Encodes an embeddings request for Gemini.

@@ -1,9 +1,9 @@
 //! Counts the billed queries in a candidate's `groundingMetadata`.
 
 use quorate_domain::{HostedTool, ToolCalls};
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
-use serde_json::value::RawValue;
 use std::collections::BTreeSet;
 
 #[derive(Default, Deserialize)]

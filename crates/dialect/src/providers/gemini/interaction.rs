@@ -6,7 +6,7 @@ use super::usage::Usage;
 use crate::wire::sse::{DONE, write_event};
 use bytes::Bytes;
 use quorate_domain::{HostedTool, ToolCalls};
-use serde_json::value::to_raw_value;
+use quorate_raw_json::to_raw_value;
 use serde_json::{Map, Value, json};
 
 const CHUNK: &str = "chat.completion.chunk";

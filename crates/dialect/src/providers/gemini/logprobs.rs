@@ -2,8 +2,8 @@
 //!
 //! Source: <https://ai.google.dev/api/generate-content#LogprobsResult>.
 
+use quorate_raw_json::{RawValue, RawValueBuf};
 use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
 
 /// Gemini's format: two lists with one entry per token.
 #[derive(Debug, Default, Deserialize, Serialize)]
@@ -25,7 +25,7 @@ struct Candidate {
     #[serde(default)]
     token: String,
     #[serde(default = "zero_logprob")]
-    log_probability: Box<RawValue>,
+    log_probability: RawValueBuf,
 }
 
 /// OpenAI's format.
@@ -38,7 +38,7 @@ pub(super) struct Logprobs {
 #[derive(Debug, Deserialize, Serialize)]
 struct Token {
     token: String,
-    logprob: Box<RawValue>,
+    logprob: RawValueBuf,
     /// Always `null`. Gemini does not report the bytes, and they cannot be recovered from a token that is a
     /// partial character.
     #[serde(skip_deserializing)]
@@ -86,6 +86,6 @@ impl From<Token> for Candidate {
 }
 
 /// Returns the default log probability. Google may omit a number that is 0.
-fn zero_logprob() -> Box<RawValue> {
+fn zero_logprob() -> RawValueBuf {
     RawValue::from_string("0".to_owned()).expect("the literal is valid JSON")
 }

@@ -6,8 +6,8 @@ use crate::chat::request::decode_content_parts::{self, Source};
 use crate::chat::request::full_decode::{self, Assistant, ToolResult, Turn};
 use crate::wire::lazy_json_string::Text;
 use crate::wire::request_error::Untranslatable;
+use quorate_raw_json::RawValueBuf;
 use serde::Serialize;
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -175,7 +175,7 @@ pub(super) enum Part<'a> {
         function_response: FunctionResponse<'a>,
     },
     /// A `toolCall` or `toolResponse` of an earlier response.
-    SearchStep(Box<RawValue>),
+    SearchStep(RawValueBuf),
 }
 
 /// Inline media, encoded as base64.
@@ -200,7 +200,7 @@ pub(super) struct File<'a> {
 pub(super) struct Call<'a> {
     pub(super) id: Cow<'a, str>,
     pub(super) name: Cow<'a, str>,
-    pub(super) args: Box<RawValue>,
+    pub(super) args: RawValueBuf,
 }
 
 /// The result of a tool call.

@@ -3,9 +3,9 @@
 use crate::chat::request::full_decode::{ParsedRequest, ResponseFormat};
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
+use quorate_raw_json::RawValue;
 use serde::Serialize;
 use serde_json::Value;
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::mem;
 

@@ -8,8 +8,8 @@ use crate::chat::request::full_decode::{ParsedRequest, Turn};
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use crate::wire::translated_request::TranslatedRequest;
+use quorate_raw_json::RawValue;
 use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::mem;
 

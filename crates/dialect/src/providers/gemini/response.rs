@@ -12,8 +12,8 @@ use crate::chat::response::builder::FinishReason;
 use crate::chat::response::citation::Annotation;
 use bytes::Bytes;
 use quorate_domain::ToolCalls;
+use quorate_raw_json::RawValue;
 use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use std::collections::VecDeque;
 

@@ -1,8 +1,8 @@
 //! Encodes tool definitions and the tool choice for Gemini.
 
 use crate::chat::request::decode_tools::{Tool, ToolChoice};
+use quorate_raw_json::RawValue;
 use serde::Serialize;
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 
 #[derive(Debug, Serialize)]

@@ -4,8 +4,8 @@
 use crate::chat::response::unknown_counters::UnknownCounters;
 use crate::chat::response::usage_extensions::ServerToolUse;
 use quorate_domain::{ServiceTier, ToolCalls};
+use quorate_raw_json::RawValue;
 use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
 
 const AUDIO: &str = "AUDIO";
 

@@ -4,8 +4,8 @@ use crate::chat::request::decode_content_parts::{Part, Source};
 use crate::chat::request::full_decode::{Assistant, Call, ToolResult, Turn};
 use crate::wire::lazy_json_string::Text;
 use crate::wire::request_error::Untranslatable;
+use quorate_raw_json::{RawValue, RawValueBuf};
 use serde::Serialize;
-use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -18,7 +18,7 @@ pub(super) struct Message<'a> {
     #[serde(skip_serializing_if = "String::is_empty")]
     reasoning_content: String,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    reasoning_details: Vec<Box<RawValue>>,
+    reasoning_details: Vec<RawValueBuf>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     tool_calls: Vec<ToolCall<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]

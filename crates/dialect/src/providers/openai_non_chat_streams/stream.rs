@@ -10,8 +10,8 @@ use crate::chat::response::usage_extensions::ServerToolUse;
 use crate::wire::attach_native_response::PROGRESS_CHUNK;
 use crate::wire::sse::{DONE, Event, leading_type, write_event};
 use quorate_domain::HostedTool;
+use quorate_raw_json::RawValue;
 use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
 
 /// The fields that are read from every event.
 #[derive(Deserialize)]

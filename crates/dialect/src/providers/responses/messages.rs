@@ -4,8 +4,8 @@ use crate::chat::request::decode_content_parts::{Part, Source};
 use crate::chat::request::full_decode::{Assistant, Call, ToolResult, Turn};
 use crate::wire::lazy_json_string::Text;
 use crate::wire::request_error::Untranslatable;
+use quorate_raw_json::{RawValue, RawValueBuf};
 use serde::Serialize;
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
@@ -27,7 +27,7 @@ pub(super) enum Item<'a> {
     },
     /// A reasoning item as the provider returned it.
     #[serde(untagged)]
-    Reasoning(Box<RawValue>),
+    Reasoning(RawValueBuf),
 }
 
 #[derive(Serialize)]

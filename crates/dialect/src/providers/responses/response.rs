@@ -9,8 +9,8 @@ use crate::chat::response::usage_extensions::ServerToolUse;
 use crate::wire::editable_json::Json;
 use crate::wire::json_scan::borrowed_value::Node;
 use bytes::Bytes;
+use quorate_raw_json::{RawValue, RawValueBuf, to_raw_value};
 use serde::Deserialize;
-use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Value, json};
 
 /// The usage fields that chat completions name differently.
@@ -60,7 +60,7 @@ pub(super) struct Item {
 impl Item {
     /// Returns a reasoning item in the form in which the provider takes it back. One without encrypted
     /// content would refer to a stored response, and there is none.
-    pub(super) fn reasoning_input(&self) -> Option<Box<RawValue>> {
+    pub(super) fn reasoning_input(&self) -> Option<RawValueBuf> {
         let encrypted = self.encrypted_content.as_ref().filter(|_| self.kind == "reasoning")?;
         let summary = self.summary.as_deref().unwrap_or_default();
         let item =

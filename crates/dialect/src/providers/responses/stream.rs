@@ -5,9 +5,9 @@ use crate::chat::response::chunk_writer::{ChunkDelta, ChunkWriter, unreadable_ev
 use crate::chat::response::default_id_and_model::ResponseMetadata;
 use crate::wire::editable_json::Json;
 use crate::wire::sse::{DONE, Event, write_json_event, write_keep_alive};
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
 use serde_json::Value;
-use serde_json::value::RawValue;
 
 /// The state of a stream being decoded.
 #[derive(Debug)]

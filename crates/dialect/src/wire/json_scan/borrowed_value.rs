@@ -2,7 +2,7 @@
 
 use super::validate::{INDEXED_BYTES_MIN, Span};
 use super::{decode_string, end_of_any_string, end_of_plain_string, end_of_value, plain_text, span_of};
-use serde_json::value::RawValue;
+use quorate_raw_json::RawValue;
 use std::borrow::Cow;
 use std::ops::Range;
 

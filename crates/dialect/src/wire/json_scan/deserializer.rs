@@ -4,15 +4,11 @@
 //! left to `serde_json`, so the results are the same.
 
 use super::borrowed_value::{Children, Node};
+use quorate_raw_json::{RAW_VALUE, RawValue};
 use serde::de::value::{BorrowedStrDeserializer, MapDeserializer};
 use serde::de::{Deserialize, DeserializeSeed, Deserializer, Error as _, MapAccess, SeqAccess, Visitor};
-use serde_json::value::RawValue;
 use serde_json::{Error, Result};
 use std::marker::PhantomData;
-
-/// The name by which a [`RawValue`] asks for its text, as the only field of an object. If `serde_json` changes
-/// it, raw values are scanned again, which is only slower.
-const RAW_VALUE: &str = "$serde_json::private::RawValue";
 
 impl<'a> Node<'a> {
     /// Decodes the value.

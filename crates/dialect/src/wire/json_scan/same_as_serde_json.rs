@@ -3,9 +3,9 @@
 use super::borrowed_value::Node;
 use super::json_body::JsonBody;
 use super::{DEPTH_MAX, depth_of, nests_too_deep};
+use quorate_raw_json::RawValue;
 use serde::de::IgnoredAny;
 use serde_json::Value;
-use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 
 pub(crate) fn check(bytes: &[u8]) {

@@ -6,7 +6,7 @@ use quorate_catalog::ModelSpec;
 use quorate_dialect::internal::is_google_name;
 use quorate_dialect::wire::InvalidRequest;
 use quorate_domain::{LogTime, NanoUsd, Span, Tokens};
-use serde_json::value::{RawValue, to_raw_value};
+use quorate_raw_json::{RawValueBuf, to_raw_value};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,7 +17,7 @@ const HOUR: Span = Span::from_millis(3_600_000);
 const FLASH_STORAGE: u128 = 1_000_000;
 const HIGHEST_STORAGE: u128 = 4_500_000;
 
-type Fields = BTreeMap<String, Box<RawValue>>;
+type Fields = BTreeMap<String, RawValueBuf>;
 
 /// The settings of a new cache.
 pub(super) struct CacheRequest {

@@ -10,8 +10,8 @@ use axum::response::Response;
 use bytes::Bytes;
 use quorate_catalog::StoredObjectKind;
 use quorate_domain::Name;
+use quorate_raw_json::RawValue;
 use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
 use std::collections::BTreeSet;
 
 /// A page of a provider's list.

@@ -11,9 +11,9 @@ use quorate_dialect::operations::seal_ids;
 use quorate_dialect::wire::replace_ranges;
 use quorate_domain::Name;
 use quorate_jobs::internal::FileNotes;
+use quorate_raw_json::RawValue;
 use serde::Deserialize;
 use serde_json::Value;
-use serde_json::value::RawValue;
 
 /// The kinds of stored object that are files.
 pub(super) const FILE_KINDS: [StoredObjectKind; 2] = [StoredObjectKind::File, StoredObjectKind::Requests];

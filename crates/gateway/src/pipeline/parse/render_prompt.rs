@@ -4,10 +4,10 @@ use crate::error::{ContentError, RequestError};
 use quorate_catalog::{PromptMessage, PromptRole, PromptVersion, Segment};
 use quorate_dialect::content::{Author, RequestEditor};
 use quorate_dialect::wire::InvalidRequest;
+use quorate_raw_json::RawValueBuf;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use serde_json::value::RawValue;
 use std::collections::{BTreeMap, HashMap};
 
 const SHAPE: InvalidRequest = InvalidRequest::WrongType {
@@ -22,7 +22,7 @@ pub(super) struct PromptReference {
     pub(super) id: String,
     version: Option<Value>,
     label: Option<String>,
-    variables: Option<BTreeMap<String, Box<RawValue>>>,
+    variables: Option<BTreeMap<String, RawValueBuf>>,
 }
 
 impl PromptReference {

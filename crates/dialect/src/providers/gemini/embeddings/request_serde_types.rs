@@ -1,7 +1,7 @@
 //! The request body of Gemini's `batchEmbedContents`.
 
+use quorate_raw_json::RawValue;
 use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 
 #[derive(Deserialize, Serialize)]

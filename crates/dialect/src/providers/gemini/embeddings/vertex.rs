@@ -8,8 +8,8 @@ use crate::operations::openai_embeddings_codec;
 use crate::wire::json_scan;
 use crate::wire::translated_request::TranslatedRequest;
 use bytes::Bytes;
+use quorate_raw_json::RawValue;
 use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
 
 #[derive(Serialize)]
 struct Request<'a> {
