@@ -158,11 +158,14 @@ tests/js/node_modules/ready: tests/js/package-lock.json | .node/ready
 .venv-llama/ready: tests/llama/requirements.txt | setup
 	@$(make_venv)
 
+# Some mirrors recommend a timeout of decades, which overflows in the hub's HTTP client.
+CONVERT_MODEL = HF_HUB_DISABLE_TELEMETRY=1 HF_HUB_ETAG_TIMEOUT=600 .venv-llama/bin/python $< "$$tools/model.gguf"
+
 .model-llama/ready: tests/llama/to_gguf.py | .venv-llama/ready
-	@$(call cached_tools,mkdir "$$tools"; HF_HUB_DISABLE_TELEMETRY=1 .venv-llama/bin/python $< "$$tools/model.gguf")
+	@$(call cached_tools,mkdir "$$tools"; $(CONVERT_MODEL))
 
 .model-embedder/ready: tests/llama/embedder_to_gguf.py | .venv-llama/ready
-	@$(call cached_tools,mkdir "$$tools"; HF_HUB_DISABLE_TELEMETRY=1 .venv-llama/bin/python $< "$$tools/model.gguf")
+	@$(call cached_tools,mkdir "$$tools"; $(CONVERT_MODEL))
 
 # Presidio and its language model, for tests/content.
 .venv-presidio/ready: tests/content/requirements.txt | setup
