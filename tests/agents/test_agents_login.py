@@ -200,6 +200,11 @@ def test_a_running_session_of_claude_code_refreshes_after_other_sessions_have(st
         assert code == 0, printed
         return refreshed_at() != before
 
+    def has_this_session_refreshed():
+        before = refreshed_at()
+        results.append(ask())
+        return refreshed_at() != before
+
     # Claude Code refreshes a token in its last five minutes.
     site = company(stack, tmp_path, CLAUDE_CODE, iter([]), agents="token_ms = 310000")
     user = unique("user")
@@ -212,8 +217,10 @@ def test_a_running_session_of_claude_code_refreshes_after_other_sessions_have(st
     # After two refreshes, a rotated token would no longer pass as a retry.
     for _ in range(2):
         eventually(has_another_session_refreshed, 60)
-    before = refreshed_at()
-    assert "Results:" in ask() and refreshed_at() != before
+    # It first uses the token that the other sessions have saved.
+    results = []
+    eventually(has_this_session_refreshed, 60)
+    assert all("Results:" in result for result in results)
 
 
 def test_claude_code_logs_in_by_its_gateway_protocol_and_outlives_a_node_and_a_token(stack, workspace, tmp_path):

@@ -99,7 +99,8 @@ def test_codex_finishes_a_tool_loop_and_is_charged_the_providers_bill(cluster, t
 
     assert (provider.rejections(), code) == ([], 0), printed
     assert FINAL_TEXT in printed
-    assert (events[0]["generate"], events[0]["store"]) == (False, False)
+    # The first event is a warm-up, unless Codex's first turn has overtaken it.
+    assert {event["store"] for event in events} == {False}
     assert "previous_response_id" in events[-1]
     assert WORDS["first.txt"] not in json.dumps(events[-1]), "the last turn has only what is new"
     assert_reasoning_returned(vendor, upstream.served[3], 3)
