@@ -20,8 +20,8 @@ pub(crate) struct Remembered {
 }
 
 impl Remembered {
-    /// Hashes a body of this request. No other virtual key or end user has the same hashes. So nobody can tell from
-    /// a response's delay what another has sent, and erasing one person leaves no other's body without its source.
+    /// Hashes a body of this request. Hashes differ between virtual keys and between end users, so response times do
+    /// not reveal another caller's messages, and erasing one end user does not damage another's recorded bodies.
     pub(crate) fn hash(&self, exchange: &Exchange, request: &Admitted, body: JsonBody) -> HashedRequest {
         let claimed =
             if let EndUser::Is(id) = &request.payer.attribution.end_user { Some(id.as_str()) } else { None };
