@@ -175,8 +175,10 @@ def test_a_node_that_is_drained_and_removed_leaves_its_records_and_bodies(trio):
 
     trio.done("node", "drain", node, "--yes", at=leader)
     assert records(admin, key=key["id"]) == before
-    trio.done("node", "remove", node, "--yes", "-m", "scaled down", at=leader)
     trio.lose(leaving)
+    page = query(admin, "/requests", key=key["id"])
+    assert (page["items"], page["partial"]) == (before, True)
+    trio.done("node", "remove", node, "--yes", "-m", "scaled down", at=leader)
 
     for each in (admin, trio.admin_of(other)):
         eventually(lambda each=each: records(each, key=key["id"]) == before, what="all records")

@@ -1,6 +1,6 @@
 //! Copies spend totals to every member, and a draining node's records to one of them.
 //!
-//! The heir keeps the records out of queries until their node is removed, and deletes them if it serves again.
+//! The heir answers queries from those records, and deletes them if their node serves again.
 
 use super::node_service::{ClusterRecords, Versions};
 use super::protocol::{PIECE_BYTES, Request};

@@ -20,7 +20,7 @@ pub(super) const PIECE_BYTES: usize = 256 << 10;
 const OPEN_REPLIES_MAX: usize = 16;
 const COMPRESSION_LEVEL: i32 = 1;
 
-/// `removed` names the nodes for whose inherited records the receiver answers too.
+/// `removed` names the removed and the drained nodes, for whose inherited records the receiver answers too.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) enum Request {
     Search { query: RecordQuery, removed: BTreeSet<u64>, scan_ms: Option<u64>, within_ms: u64 },

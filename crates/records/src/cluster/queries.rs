@@ -55,7 +55,7 @@ impl ClusterRecords {
         scan_ms: Option<u64>,
         timeout: Duration,
     ) -> ClusterResult<RecordPage> {
-        let (removed, within_ms) = (self.peers.removed(), read_ms(timeout));
+        let (removed, within_ms) = (self.handed_over(), read_ms(timeout));
         let request = Request::Search { query: query.clone(), removed, scan_ms, within_ms };
         let Replies { values, missing, .. } = self.call_all(|_| request.clone(), timeout).await;
         let mut page = query.join(values);
@@ -161,12 +161,13 @@ impl ClusterRecords {
         query: &SpendQuery,
         timeout: Duration,
     ) -> ClusterResult<SpendReport> {
-        let (removed, within_ms) = (self.peers.removed(), read_ms(timeout));
+        let (removed, within_ms) = (self.handed_over(), read_ms(timeout));
         let request = Request::ReportFromRecords { query: query.clone(), removed, within_ms };
         let replies = self.call_all::<BTreeMap<u64, SpendReport>>(|_| request.clone(), timeout).await;
-        // A node that was drained twice may have two heirs. The fuller copy counts.
+        // A drained node answers beside its heir, and one that was drained twice may have two. The fullest report
+        // counts.
         let mut reports: Vec<_> = replies.values.into_iter().flatten().collect();
-        reports.sort_by_key(|(_, report)| (report.total.requests, report.total.usage.cost_nano_usd));
+        reports.sort_by_key(|(_, it)| (it.total.requests, it.total.usage.cost_nano_usd, it.running));
         let by_source: BTreeMap<_, _> = reports.into_iter().collect();
         ClusterResult { value: self.merge(by_source.into_values().collect()).await, missing: replies.missing }
     }
@@ -203,11 +204,17 @@ impl ClusterRecords {
     ) -> ClusterResult<Option<Bodies>> {
         let Some(id) = id else { return ClusterResult { value: None, missing: Vec::new() } };
         let request = Request::Bodies { node: record.node, ended_at: record.ended_at, id };
-        let is_removed = self.peers.removed().contains(&record.node);
+        let has_heir = self.handed_over().contains(&record.node);
         let members = self.peers.members().into_iter().map(|member| member.node);
-        let holders = members.filter(|node| is_removed || *node == record.node);
+        let holders = members.filter(|node| has_heir || *node == record.node);
         let replies = self.call_each::<Option<Bodies>>(holders, |_| request.clone(), timeout).await;
         ClusterResult { value: replies.values.into_iter().flatten().next(), missing: replies.missing }
+    }
+
+    /// Returns the nodes whose heirs answer for them: the removed ones, and the drained ones, which may be stopped.
+    fn handed_over(&self) -> BTreeSet<u64> {
+        let drained = self.peers.members().into_iter().filter(|it| !it.is_serving).map(|it| it.node);
+        drained.chain(self.peers.removed()).collect()
     }
 
     async fn call_all<T: DeserializeOwned + Send + 'static>(

@@ -19,6 +19,8 @@ enum State {
     Serving,
     Drained,
     Down,
+    /// Drained, and then down.
+    Stopped,
     Removed,
 }
 
@@ -32,7 +34,10 @@ impl Peers for Caller {
         let nodes = self.1.0.lock();
         let members = nodes.iter().filter(|(_, (state, _))| *state != State::Removed);
         members
-            .map(|(node, (state, _))| Member { node: *node, is_serving: *state != State::Drained })
+            .map(|(node, (state, _))| Member {
+                node: *node,
+                is_serving: matches!(state, State::Serving | State::Down),
+            })
             .collect()
     }
 
@@ -49,7 +54,11 @@ impl Peers for Caller {
     fn call(&self, node: u64, message: Vec<u8>, _: Duration) -> BoxFuture<'_, Result<Vec<u8>, String>> {
         let (state, peer) = self.1.0.lock()[&node].clone();
         Box::pin(async move {
-            if state == State::Down { Err("down".to_owned()) } else { Ok(peer.serve(self.0, message).await) }
+            if matches!(state, State::Down | State::Stopped) {
+                Err("down".to_owned())
+            } else {
+                Ok(peer.serve(self.0, message).await)
+            }
         })
     }
 }
@@ -120,6 +129,20 @@ async fn records_pass_from_heir_to_heir_and_count_once() {
         network.set(node, State::Removed);
         assert_eq!(network.costs(3).await, ([6, 6, 6], vec![]));
     }
+    let first = network.node(3).search(&record_query(9), TIMEOUT).await.value.pop().unwrap();
+    assert_eq!(network.node(3).bodies(&first, TIMEOUT).await.value.unwrap().request.unwrap(), "question");
+}
+
+#[tokio::test]
+async fn an_heir_answers_for_a_drained_node_that_is_stopped() {
+    let dir = tempfile::tempdir().unwrap();
+    let network = Network::start(&dir);
+    network.node(1).store().record_bodies(9, Bodies::new(b"question", b"answer"));
+    network.set(1, State::Drained);
+    network.node(1).hand_over().await;
+    network.set(1, State::Stopped);
+    // The handover may have run out of time, so the node still counts as missing.
+    assert_eq!(network.costs(3).await, ([6, 6, 6], vec![1]));
     let first = network.node(3).search(&record_query(9), TIMEOUT).await.value.pop().unwrap();
     assert_eq!(network.node(3).bodies(&first, TIMEOUT).await.value.unwrap().request.unwrap(), "question");
 }
