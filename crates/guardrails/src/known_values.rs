@@ -67,10 +67,8 @@ impl Placeholders {
     pub fn replace_known_values_in(&self, screened: HashedRequest, memory: Option<&Memory>) -> HashedRequest {
         let Some(mut values) = KnownValues::of(self) else { return screened };
         let salt = screened.salt(values.texts().chain(["known values"]).map(str::as_bytes));
-        screened.rewrite(|hash, part| {
-            if memory.is_some_and(|memory| memory.contains(hash ^ salt)) {
-                return false;
-            }
+        let has_none = |hash| memory.is_some_and(|memory| memory.contains(hash ^ salt));
+        screened.rewrite(has_none, |hash, part| {
             let is_edited = values.replace_in(part);
             memory.filter(|_| is_edited.is_none()).inspect(|memory| memory.add(hash ^ salt));
             is_edited == Some(true)

@@ -122,13 +122,11 @@ impl Screen {
         request: &HashedRequest,
         memory: Option<(&Memory, u128)>,
     ) -> HashedRequest {
-        request.rewrite(|hash, part| {
+        let is_clean = |hash| memory.is_some_and(|(memory, salt)| memory.contains(hash ^ salt));
+        request.rewrite(is_clean, |hash, part| {
             let Some((memory, key)) = memory.map(|(memory, salt)| (memory, hash ^ salt)) else {
                 return part.rewrite(self);
             };
-            if memory.contains(key) {
-                return false;
-            }
             self.tape = memory.findings(key).map_or(Tape::Recording(Vec::new()), Tape::Replaying);
             (self.n_texts, self.n_matches) = (0, 0);
             let is_edited = part.rewrite(self);

@@ -109,8 +109,10 @@ pub(crate) trait Source: fmt::Debug + Send + Sync {
 #[derive(Debug)]
 struct DeferredBody {
     source: Box<dyn Source>,
-    /// The length of the whole body less its media, if that is known without writing it ([`decoded_messages`]).
-    text_len: Option<usize>,
+    /// See [`RequestBuilder::n_text_messages`].
+    n_text_messages: Option<u32>,
+    /// The bytes of the messages and tools less their media, if known without writing them ([`decoded_messages`]).
+    added_len: OnceLock<Option<usize>>,
     written: OnceLock<InternalBody>,
 }
 
@@ -259,8 +261,11 @@ impl ChatRequest {
         (self.native_len.unwrap_or_else(internal_len) as u64).saturating_sub(media)
     }
 
+    /// Returns the length of the internal form less its media, if that is known without writing it.
     fn text_len(&self) -> Option<usize> {
-        self.deferred.as_ref()?.text_len
+        let DeferredBody { source, added_len, .. } = self.deferred.as_deref()?;
+        let added = (*added_len.get_or_init(|| decoded_messages::written_len(&source.decode())))?;
+        Some(self.body.bytes().len() + added)
     }
 
     /// Returns the tokens that the provider adds for tools and schemas.

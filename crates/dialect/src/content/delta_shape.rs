@@ -56,6 +56,11 @@ impl DeltaShape {
         Self { event: event.to_vec(), holes }
     }
 
+    /// Returns the length of the event that gave it.
+    pub(super) const fn len(&self) -> usize {
+        self.event.len()
+    }
+
     /// Returns the event with which these bytes start, if it is complete and has this shape.
     pub(super) fn first_in<'a>(&self, bytes: &'a [u8]) -> Option<Delta<'a>> {
         let (mut rest, mut compared, mut text, mut sequence_number) = (bytes, 0, "", None);

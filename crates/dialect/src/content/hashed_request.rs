@@ -4,6 +4,9 @@
 
 use super::rewrite_body::{RequestPart, rewrite_parts};
 use super::text_fields::{Part, request_parts};
+use crate::chat::request::ChatRequest;
+use crate::translate::decode_client_request::decode_reworded;
+use crate::translate::native_or_translated::NativeRequest;
 use crate::wire::JsonBody;
 use crate::wire::splice::{Insert, apply_edits};
 use bytes::Bytes;
@@ -18,6 +21,8 @@ pub struct HashedRequest {
     key: Key,
     /// In the order in which a model reads them.
     parts: Arc<[(Range<usize>, u128)]>,
+    /// Whether all edits so far were of texts within messages.
+    is_only_reworded: bool,
 }
 
 impl HashedRequest {
@@ -30,14 +35,14 @@ impl HashedRequest {
     /// Hashes another body of the same owner.
     #[must_use]
     pub fn with_body(&self, body: JsonBody) -> Self {
-        Self::keyed(body, self.key, |_| None)
+        Self { is_only_reworded: false, ..Self::keyed(body, self.key, |_| None) }
     }
 
     fn keyed(body: JsonBody, key: Key, known: impl Fn(usize) -> Option<u128>) -> Self {
         let parts = request_parts(body.root()).enumerate().map(|(index, part)| {
             (part.value.span(body.bytes()), known(index).unwrap_or_else(|| hash_of(key, &part)))
         });
-        Self { parts: parts.collect(), body, key }
+        Self { parts: parts.collect(), body, key, is_only_reworded: true }
     }
 
     /// Returns the request.
@@ -50,6 +55,16 @@ impl HashedRequest {
     #[must_use]
     pub fn parts(&self) -> &[(Range<usize>, u128)] {
         &self.parts
+    }
+
+    /// Takes the decoded form of the request that was first hashed, and returns that of this edited one. Returns `None`
+    /// if it must be decoded in full.
+    #[must_use]
+    pub fn decode_from(
+        &self,
+        original: (&ChatRequest, &NativeRequest),
+    ) -> Option<(ChatRequest, NativeRequest)> {
+        self.is_only_reworded.then(|| decode_reworded(original, &self.body))?
     }
 
     /// Returns a secret number for a context, such as a version of some rules. The exclusive or with a part's hash
@@ -66,19 +81,29 @@ impl HashedRequest {
         finish(hasher)
     }
 
-    /// Offers each part and its hash to `visit`, which returns whether it has edited the part.
+    /// Offers each part that is not skipped, and its hash, to `visit`, which returns whether it has edited the part.
     #[must_use]
-    pub fn rewrite(&self, mut visit: impl FnMut(u128, RequestPart<'_, '_>) -> bool) -> Self {
-        let mut kept = Vec::with_capacity(self.parts.len());
+    pub fn rewrite(
+        &self,
+        is_skipped: impl Fn(u128) -> bool,
+        mut visit: impl FnMut(u128, RequestPart<'_, '_>) -> bool,
+    ) -> Self {
+        // Lookups in a large table miss the CPU's caches. In a loop of their own, those misses overlap.
+        let mut is_kept: Vec<_> = self.parts.iter().map(|(_, hash)| is_skipped(*hash)).collect();
+        let (mut places, mut is_only_reworded) = (self.parts.iter().zip(&mut is_kept), self.is_only_reworded);
         let body = rewrite_parts(&self.body, |part| {
-            let (_, hash) = self.parts[kept.len()];
-            kept.push((!visit(hash, part)).then_some(hash));
+            if let Some(((_, hash), is_kept @ false)) = places.next() {
+                let is_message = part.is_message();
+                *is_kept = !visit(*hash, part);
+                is_only_reworded &= *is_kept || is_message;
+            }
         });
-        if kept.iter().all(Option::is_some) {
+        if !is_kept.contains(&false) {
             return self.clone();
         }
         // An edit is within one part, and leaves the others in their order.
-        Self::keyed(body, self.key, |index| *kept.get(index)?)
+        let known = |index: usize| is_kept.get(index)?.then(|| self.parts[index].1);
+        Self { is_only_reworded, ..Self::keyed(body, self.key, known) }
     }
 
     /// Returns the body without some of its messages, instructions and tools. Its settings all stay.
@@ -139,9 +164,22 @@ mod tests {
     fn an_edited_request_has_the_parts_of_one_that_was_sent_so() {
         let mut filter =
             WholeTexts::new(|text: &str, out: &mut String| out.push_str(&text.replace('b', "long")));
-        let edited = hashed(BODY, "ann").rewrite(|_, part| part.rewrite(&mut filter));
+        let edited = hashed(BODY, "ann").rewrite(|_| false, |_, part| part.rewrite(&mut filter));
         assert_eq!(edited.body().bytes(), &BODY.replace('b', "long"));
         assert_eq!(edited.parts(), edited.with_body(JsonBody::new(edited.body().bytes().clone())).parts());
+    }
+
+    #[test]
+    fn only_edits_of_texts_within_messages_count_as_rewording() {
+        let edited = |request: &HashedRequest, old| {
+            let mut filter = WholeTexts::new(|text: &str, out: &mut String| *out += &text.replace(old, "c"));
+            request.rewrite(|_| false, |_, part| part.rewrite(&mut filter))
+        };
+        let request = hashed(BODY, "ann");
+        assert!(edited(&request, 'b').is_only_reworded);
+        // The system prompt has this letter.
+        assert!(!edited(&edited(&request, 'a'), 'b').is_only_reworded);
+        assert!(!edited(&request.with_body(request.body().clone()), 'b').is_only_reworded);
     }
 
     #[test]

@@ -44,6 +44,10 @@ impl RequestPart<'_, '_> {
         self.part.value.raw()
     }
 
+    pub(super) const fn is_message(&self) -> bool {
+        self.part.position.is_some()
+    }
+
     /// Filters its texts, and returns whether that has changed any.
     pub fn rewrite(self, filter: &mut impl Filter) -> bool {
         let n_before = self.edits.len();

@@ -127,7 +127,7 @@ impl<S: Default> StreamRewriter<S> {
     /// Takes the events from the start of a chunk that are shaped like the last one, and filters their texts at once.
     fn rewrite_deltas(&mut self, filter: &mut impl Filter<State = S>, chunk: &mut &[u8], out: &mut Vec<u8>) {
         let Some((shape, index)) = &self.last_delta else { return };
-        let (mut deltas, mut joined) = (Vec::new(), String::new());
+        let (mut deltas, mut joined) = (Vec::with_capacity(chunk.len() / shape.len()), String::new());
         while let Some(delta) = shape.first_in(chunk) {
             *chunk = &chunk[delta.event.len()..];
             let start = joined.len();

@@ -18,6 +18,8 @@ use bytes::Bytes;
 
 type Decoder = for<'a> fn(Node<'a>, &'a UrlParams) -> Result<DecodedRequest<'a>, Untranslatable>;
 
+static ANTHROPIC: Decoder = |root, _| anthropic::request::decode(root);
+
 /// A request that its decoder has accepted.
 #[derive(Debug)]
 struct ClientRequest {
@@ -64,7 +66,7 @@ impl ClientApi {
             Self::OpenAi | Self::OpenAiEvents => return Ok((ChatRequest::parse_json(body)?, None)),
             Self::Completions => return Ok((ChatRequest::parse_completion(body.bytes())?, None)),
             Self::Responses => (NativeBody::parse(self, body)?, |root, _| responses::request::decode(root)),
-            Self::Anthropic => (NativeBody::parse(self, body)?, |root, _| anthropic::request::decode(root)),
+            Self::Anthropic => (NativeBody::parse(self, body)?, ANTHROPIC),
             Self::Gemini => (NativeBody::parse_gemini(body)?, gemini::request::decode),
         };
         let invalid = |error: Untranslatable| InvalidRequest::WrongType {
@@ -107,6 +109,24 @@ impl ClientApi {
         };
         Ok((internal, Some(native)))
     }
+}
+
+/// Returns what decoding would give for a body that differs from this request's only in texts within its messages.
+///
+/// It does not read the messages again, and returns `None` if that is necessary.
+pub(crate) fn decode_reworded(
+    (request, native): (&ChatRequest, &NativeRequest),
+    body: &JsonBody,
+) -> Option<(ChatRequest, NativeRequest)> {
+    let (api, url_params) = (native.api, &native.url_params);
+    if api != ClientApi::Anthropic {
+        return None;
+    }
+    let source = ClientRequest { body: body.clone(), url_params: url_params.clone(), decode: ANTHROPIC };
+    let request = request.reworded(body, Box::new(source))?;
+    let native =
+        NativeRequest { request: NativeBody::parse(api, body).ok()?, has_responses: false, ..native.clone() };
+    Some((request, native))
 }
 
 /// Decodes a request of Google's Interactions API through its view.

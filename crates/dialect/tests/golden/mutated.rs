@@ -16,10 +16,14 @@ use proptest::prelude::*;
 use proptest::sample::Index;
 use proptest::test_runner::{Config, RngAlgorithm, RngSeed, TestCaseError, TestRng, TestRunner};
 use quorate_dialect::chat::{ChatRequest, ModelBounds};
-use quorate_dialect::{ClientApi, Dialect};
+use quorate_dialect::content::WholeTexts;
+use quorate_dialect::internal::{HashedRequest, RequestPart};
+use quorate_dialect::wire::JsonBody;
+use quorate_dialect::{ClientApi, Dialect, NativeRequest, UrlParams};
 use quorate_domain::Tokens;
 use serde::de::IgnoredAny;
 use serde_json::Value;
+use std::cell::Cell;
 use std::ops::Range;
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
@@ -293,6 +297,44 @@ fn bounds(request: &ChatRequest) -> Option<[Tokens; 2]> {
     let counted =
         request.tokenized_prompt_bound(&model, &|text: &str| Tokens::new(text.len().div_ceil(3) as u64));
     Some([request.prompt_bound(&model).ok()?, counted.ok()?])
+}
+
+/// Describes a decoded request, once it has been measured for a translation.
+fn described((request, native): (ChatRequest, Option<NativeRequest>)) -> String {
+    format!("{:?} {request:?} {native:?}", request.prompt_visible(&ModelBounds::default()))
+}
+
+#[test]
+fn a_reworded_request_is_decoded_as_if_it_had_been_sent_so() {
+    let (api, url, n_short_cuts) = (ClientApi::Anthropic, UrlParams::default(), Cell::new(0));
+    let own = CASES.requests.iter().filter(|case| case.api == api).map(|case| case.body.clone());
+    let billing_line =
+        r#"{"model":"m","messages":[{"role":"system","content":"x-anthropic-billing-header: a"}]}"#;
+    let bodies: Vec<_> = own.chain([billing_line.into()]).collect();
+    let check = |body: Bytes, text: &str| {
+        let json = JsonBody::new(body.clone());
+        let Ok((request, Some(native))) = api.decode_json(&json, &url) else { return Ok(()) };
+        let mut filter = WholeTexts::new(|_: &str, out: &mut String| out.push_str(text));
+        let is_message = |part: &RequestPart<'_, '_>| part.json().contains(r#""role""#);
+        let edited = HashedRequest::new(json, [1; 4], b"")
+            .rewrite(|_| false, |_, part| is_message(&part) && part.rewrite(&mut filter));
+        let Some((request, native)) = edited.decode_from((&request, &native)) else { return Ok(()) };
+        n_short_cuts.set(n_short_cuts.get() + 1);
+        if api.decode_json(edited.body(), &url).ok().map(described)
+            != Some(described((request, Some(native))))
+        {
+            return Err(fail("anthropic client says", &body, &format!("it differs with the text {text:?}")));
+        }
+        Ok(())
+    };
+    let texts = ["[MASK]", "", "\"\n\u{fdfa}", "image"];
+    for body in &bodies {
+        texts.iter().try_for_each(|text| check(body.clone(), text)).unwrap();
+    }
+    assert!(n_short_cuts.get() > bodies.len(), "{n_short_cuts:?}");
+    search((any::<Index>(), vec(Mutation::of_json(), 1..4), any::<Index>()), |(which, mutations, text)| {
+        check(with(&mutations, which.get(&bodies)), text.get(&texts))
+    });
 }
 
 #[test]

@@ -19,7 +19,7 @@ use bytes::Bytes;
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue};
 use quorate_catalog::ApiKey;
-use quorate_dialect::internal::decode_interaction;
+use quorate_dialect::internal::{HashedRequest, decode_interaction};
 use quorate_dialect::operations::Compaction;
 use quorate_dialect::wire::JsonBody;
 use quorate_dialect::{ClientApi, EmbedContent, NativeRequest, Operation};
@@ -134,7 +134,7 @@ fn index(exchange: &mut ExchangeGuard, body: &Bytes) -> Result<JsonBody, Request
     Ok(json)
 }
 
-/// Replaces the body of a request that a guardrail or the cache has edited.
+/// Replaces the body of a request that the gateway has edited.
 ///
 /// # Errors
 /// The new body is invalid.
@@ -146,12 +146,22 @@ pub(super) fn replace_body(
     replace_json(endpoint, request, &JsonBody::new(body))
 }
 
-/// Does the same for a body that has an index.
-pub(super) fn replace_json(
+/// Does the same for the body that guardrails have made of the request's own.
+pub(super) fn replace_screened(
     endpoint: &Endpoint,
     request: &mut Admitted,
-    body: &JsonBody,
+    screened: &HashedRequest,
 ) -> Result<(), RequestError> {
+    let decoded = request.inference.as_chat().zip(request.native.as_deref());
+    let Some((chat, native)) = decoded.and_then(|it| screened.decode_from(it)) else {
+        return replace_json(endpoint, request, screened.body());
+    };
+    request.body = native.body().clone();
+    (request.inference, request.native) = (Inference::Chat(chat), Some(Box::new(native)));
+    Ok(())
+}
+
+fn replace_json(endpoint: &Endpoint, request: &mut Admitted, body: &JsonBody) -> Result<(), RequestError> {
     (request.inference, request.native, request.native_call) =
         decode(endpoint, request.payer.headers.expose(), body)?;
     request.body = body.bytes().clone();

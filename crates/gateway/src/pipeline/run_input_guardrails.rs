@@ -2,7 +2,7 @@
 //!
 //! It comes before the cache and before bodies are recorded, so neither sees what a guardrail replaces.
 
-use super::parse::replace_json;
+use super::parse::replace_screened;
 use super::request_limits::check_before_screening;
 use super::services::Services;
 use super::stored_values::{ValueWriter, inherit_values};
@@ -208,7 +208,7 @@ async fn screen_input(
     }
     if body.parts() != original.parts() {
         body = screen.placeholders.discard_edited_reasoning_in(&original, body);
-        replace_json(endpoint, request, body.body())?;
+        replace_screened(endpoint, request, &body)?;
     }
     request.directives.get_or_insert_default().hashed = Some(body);
     Ok(())

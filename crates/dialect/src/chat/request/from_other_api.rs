@@ -37,37 +37,45 @@ impl ChatRequest {
         mut builder: RequestBuilder<'_>,
         source: Box<dyn Source>,
     ) -> Result<Self, InvalidRequest> {
-        let features = Features::of_decoded(api, native, builder.n_text_messages);
-        let scanned = Some(Arc::new(Scanned { api, body: native.clone(), features }));
+        let n_text_messages = builder.n_text_messages;
+        let scanned = Some(Scanned::of_decoded(api, native, n_text_messages));
         let Some(media) = MediaCounts::of_builder(&builder) else {
             return Ok(Self { scanned, ..Self::of_internal(&builder.body(native.bytes().len()))? });
         };
-        let added_len = decoded_messages::written_len(&builder);
+        let added_len = decoded_messages::written_len(&builder).into();
         let (messages, tools) = (mem::take(&mut builder.messages), mem::take(&mut builder.tools));
         let [n_messages, n_tools] = [messages.len(), tools.len()].map(|n| n.try_into().unwrap_or(u32::MAX));
         let rest = builder.body(0);
-        let text_len = added_len.map(|added| rest.bytes().len() + added);
-        let deferred = Some(Arc::new(DeferredBody { source, text_len, written: OnceLock::new() }));
+        let deferred =
+            Some(Arc::new(DeferredBody { source, n_text_messages, added_len, written: OnceLock::new() }));
         Ok(Self { scanned, deferred, media, n_messages, n_tools, ..Self::of_internal(&rest)? })
+    }
+
+    /// Returns the same request with other texts in its messages, if those have only text, thinking, calls and their
+    /// results. Their decoder has then decided nothing by a text, so only lengths and positions change.
+    pub(crate) fn reworded(&self, native: &JsonBody, source: Box<dyn Source>) -> Option<Self> {
+        let n_text_messages = Some(self.deferred.as_ref()?.n_text_messages?);
+        let deferred =
+            DeferredBody { source, n_text_messages, added_len: OnceLock::new(), written: OnceLock::new() };
+        let scanned = Some(Scanned::of_decoded(self.native().0, native, n_text_messages));
+        let (deferred, &Self { media, n_messages, n_tools, .. }) = (Some(Arc::new(deferred)), self);
+        Some(Self { scanned, deferred, media, n_messages, n_tools, ..Self::of_internal(&self.body).ok()? })
     }
 
     /// Returns the whole body of a request in another API. The first call writes it.
     pub(super) fn written(&self) -> Option<&InternalBody> {
-        let DeferredBody { source, text_len, written } = self.deferred.as_deref()?;
+        let DeferredBody { source, written, .. } = self.deferred.as_deref()?;
         Some(written.get_or_init(|| {
             let written = InternalBody::of(source.decode().body(self.client_len()), self.media);
-            let whole_len = text_len.map(|len| len as u64 + written.media_bytes);
-            debug_assert!(
-                whole_len.is_none_or(|len| len == written.body.bytes().len() as u64),
-                "{written:?}"
-            );
+            let text_len = written.body.bytes().len() as u64 - written.media_bytes;
+            debug_assert!(self.text_len().is_none_or(|len| len as u64 == text_len), "{written:?}");
             written
         }))
     }
 
     /// Returns the request with these changes, if its messages need not be written.
     pub(crate) fn split(&self, changes: &Rewrite<'_>) -> Option<SplitRequest<'_>> {
-        let mut builder = self.deferred.as_ref().filter(|it| it.text_len.is_some())?.source.decode();
+        let mut builder = self.text_len().and(self.deferred.as_ref())?.source.decode();
         let turns = mem::take(&mut builder.messages).into_iter().map(decoded_messages::turn).collect();
         Some(SplitRequest { rest: self.edit(&builder.body(0), self.edits(changes)), turns })
     }
@@ -116,6 +124,12 @@ impl ChatRequest {
             }
         }
         whole.edited(edits)
+    }
+}
+
+impl Scanned {
+    fn of_decoded(api: ClientApi, body: &JsonBody, n_text_messages: Option<u32>) -> Arc<Self> {
+        Arc::new(Self { api, body: body.clone(), features: Features::of_decoded(api, body, n_text_messages) })
     }
 }
 

@@ -77,23 +77,27 @@ pub(super) struct MessageDecoder<'a> {
     pub(super) tools: ToolList<'a>,
     pub(super) losses: Losses,
     /// Whether any content may cost more than its bytes, so that the scan for billable features must read it.
+    /// It is also set if a message was decoded by what its text says.
     pub(super) needs_scan: bool,
 }
 
 impl<'a> MessageDecoder<'a> {
-    pub(super) fn system(&mut self, content: &'a RawValue) -> Result<(), Untranslatable> {
+    /// Returns whether it has left out a billing line.
+    pub(super) fn system(&mut self, content: &'a RawValue) -> Result<bool, Untranslatable> {
         self.content = self.root.inner(content);
         let mut parts = self.parts(content)?;
+        let n_parts = parts.len();
         parts.retain(|part| !matches!(part, Part::Text { text: Text::Raw(raw), .. } if raw.get().starts_with(BILLING_LINE)));
+        let had_line = parts.len() < n_parts;
         self.push("system", parts);
-        Ok(())
+        Ok(had_line)
     }
 
     pub(super) fn message(&mut self, message: &InputMessage<'a>) -> Result<(), Untranslatable> {
         self.needs_scan |= message.tools.is_some();
         self.content = self.root.inner(message.content);
         match (&*message.role, Text::of(message.content)) {
-            ("system", _) => self.system(message.content)?,
+            ("system", _) => self.needs_scan |= self.system(message.content)?,
             ("user", Some(text)) => self.push("user", vec![Part::text(text)]),
             ("assistant", Some(text)) => self.push("assistant", vec![Part::text(text)]),
             ("user", None) => self.user(message.content)?,
