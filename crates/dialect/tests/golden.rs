@@ -11,6 +11,8 @@ mod round_trip;
 mod text_format;
 
 use cases::{Case, CaseFile};
+use quorate_dialect::{ClientApi, Dialect};
+use round_trip::DecodedRequest;
 use std::collections::BTreeMap;
 use std::fs;
 
@@ -34,6 +36,42 @@ fn translations_match_the_golden_files() {
         differences.is_empty(),
         "{differences}\nIf that is right: make golden, and read what it changed."
     );
+}
+
+/// The scan for billable features reads fields by name, so such an image or search would not be reserved.
+#[test]
+fn a_list_in_place_of_an_object_is_not_translated() {
+    let is_translated = |api, fields: &str| {
+        let body = format!(r#"{{"model":"m",{fields}}}"#).replace("URL", r#""https://a.test/a.pdf""#);
+        let decoded = DecodedRequest::of(api, &body.into(), false);
+        decoded.is_ok_and(|it| {
+            it.encode(Dialect::Bedrock, None, (None, None)).is_ok()
+                || it.encode(Dialect::OpenAi, None, (None, None)).is_ok()
+        })
+    };
+    let message = |content| format!(r#""messages":[{{"role":"user","content":[{content}]}}]"#);
+    let part = |part| format!(r#""contents":[{{"parts":[{part}]}}]"#);
+    let anthropic = [
+        message(r#"["image",null,{"type":"url","url":URL}]"#),
+        message(r#"{"type":"image","source":["url","",null,null,URL]}"#),
+        message(r#"{"type":"text","text":"a"}"#) + r#","tools":[["custom","f"]]"#,
+    ];
+    let responses = [
+        r#""input":[["message","user",[{"type":"input_image","image_url":URL}]]]"#.to_owned(),
+        r#""input":[{"role":"user","content":[["input_image",null,null,URL]]}]"#.to_owned(),
+        r#""input":"a","tools":[["function","f"]]"#.to_owned(),
+    ];
+    let gemini = [
+        r#""contents":[["user",[{"fileData":{"mimeType":"image/png","fileUri":URL}}]]]"#.to_owned(),
+        part(r#"[null,false,null,null,{"mimeType":"image/png","fileUri":URL}]"#),
+        part(r#"{"fileData":["image/png",URL]}"#),
+    ];
+    let all =
+        [(ClientApi::Anthropic, anthropic), (ClientApi::Responses, responses), (ClientApi::Gemini, gemini)];
+    let all = all.iter().flat_map(|(api, bodies)| bodies.iter().map(|fields| (*api, fields)));
+    assert_eq!(all.filter(|(api, fields)| is_translated(*api, fields)).collect::<Vec<_>>(), []);
+    let from_php = message(r#"{"type":"text","text":"a"}"#) + r#","metadata":[]"#;
+    assert!(is_translated(ClientApi::Anthropic, &from_php));
 }
 
 #[test]

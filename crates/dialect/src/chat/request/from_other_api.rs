@@ -42,6 +42,7 @@ impl ChatRequest {
         let Some(media) = MediaCounts::of_builder(&builder) else {
             return Ok(Self { scanned, ..Self::of_internal(&builder.body(native.bytes().len()))? });
         };
+        debug_assert!(scanned.as_ref().is_some_and(|it| it.covers(media)), "{media:?} {scanned:?}");
         let added_len = decoded_messages::written_len(&builder).into();
         let (messages, tools) = (mem::take(&mut builder.messages), mem::take(&mut builder.tools));
         let [n_messages, n_tools] = [messages.len(), tools.len()].map(|n| n.try_into().unwrap_or(u32::MAX));
@@ -130,6 +131,12 @@ impl ChatRequest {
 impl Scanned {
     fn of_decoded(api: ClientApi, body: &JsonBody, n_text_messages: Option<u32>) -> Arc<Self> {
         Arc::new(Self { api, body: body.clone(), features: Features::of_decoded(api, body, n_text_messages) })
+    }
+
+    /// Returns whether the scan has found all media that a translation would send. Only those are reserved.
+    const fn covers(&self, decoded: MediaCounts) -> bool {
+        let Features { images, audios, files, has_opaque_content, .. } = self.features;
+        has_opaque_content || decoded.images + decoded.audios + decoded.files <= images + audios + files
     }
 }
 

@@ -7,6 +7,7 @@ use crate::chat::request::builder::{Call, Content, File, ImageUrl, Message, Part
 use crate::chat::sealed_reasoning_state::is_token;
 use crate::clients::unsupported_fields::Losses;
 use crate::providers::gemini::thought_signature::UNSIGNED;
+use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::json_scan::string_value;
 use crate::wire::lazy_json_string::Text;
 use crate::wire::request_error::Untranslatable;
@@ -104,6 +105,8 @@ impl InputPart<'_> {
 /// A decoder for the system instruction and `contents`.
 #[derive(Default)]
 pub(super) struct MessageDecoder<'a> {
+    /// The request.
+    root: Node<'a>,
     pub(super) messages: Vec<Message<'a>>,
     pub(super) losses: Losses,
     /// The name and id of each call that has no result yet.
@@ -112,9 +115,13 @@ pub(super) struct MessageDecoder<'a> {
 }
 
 impl<'a> MessageDecoder<'a> {
+    pub(super) fn new(root: Node<'a>) -> Self {
+        Self { root, ..Self::default() }
+    }
+
     pub(super) fn system(&mut self, input: &'a RawValue) -> Result<(), Untranslatable> {
         let unreadable = |_| Untranslatable::Unreadable { field: "systemInstruction" };
-        let input: InputContent<'_> = serde_json::from_str(input.get()).map_err(unreadable)?;
+        let input: InputContent<'_> = self.root.decode_inner(input).map_err(unreadable)?;
         let content = Content::of(self.parts(input.parts)?);
         self.messages.push(Message { role: "system", content, ..Message::default() });
         Ok(())
@@ -122,7 +129,7 @@ impl<'a> MessageDecoder<'a> {
 
     pub(super) fn contents(&mut self, contents: &'a RawValue) -> Result<(), Untranslatable> {
         let unreadable = |_| Untranslatable::Unreadable { field: "contents" };
-        let contents: Vec<InputContent<'a>> = serde_json::from_str(contents.get()).map_err(unreadable)?;
+        let contents: Vec<InputContent<'a>> = self.root.decode_inner(contents).map_err(unreadable)?;
         contents.into_iter().try_for_each(|input| match input.role.as_deref() {
             Some("model") => self.decode_model_turn(input.parts),
             Some("user" | "function") | None => self.decode_user_turn(input.parts),
@@ -134,7 +141,7 @@ impl<'a> MessageDecoder<'a> {
         let (mut message, mut content_parts) =
             (Message { role: "assistant", ..Message::default() }, Vec::new());
         for raw in parts {
-            let input = parse_part(raw)?;
+            let input = self.parse_part(raw)?;
             match input.thought_signature.as_deref() {
                 Some(token) if is_token(token) => message.add_reasoning_token(token),
                 // Only Gemini reads its own signatures, and it receives the native request.
@@ -162,7 +169,7 @@ impl<'a> MessageDecoder<'a> {
     fn decode_user_turn(&mut self, parts: Vec<&'a RawValue>) -> Result<(), Untranslatable> {
         let mut content_parts = Vec::new();
         for raw in parts {
-            match parse_part(raw)? {
+            match self.parse_part(raw)? {
                 InputPart { function_response: Some(mut result), .. } => {
                     content_parts.extend(self.parts(result.parts.take().unwrap_or_default())?);
                     self.result(result);
@@ -191,7 +198,7 @@ impl<'a> MessageDecoder<'a> {
     }
 
     fn parts(&mut self, parts: Vec<&'a RawValue>) -> Result<Vec<Part<'a>>, Untranslatable> {
-        parts.into_iter().map(|raw| Ok(self.part(raw, parse_part(raw)?))).collect()
+        parts.into_iter().map(|raw| Ok(self.part(raw, self.parse_part(raw)?))).collect()
     }
 
     fn part(&mut self, raw: &'a RawValue, input: InputPart<'a>) -> Part<'a> {
@@ -213,11 +220,11 @@ impl<'a> MessageDecoder<'a> {
         };
         known.unwrap_or_else(|| self.losses.native_part(raw, PARTS))
     }
-}
 
-fn parse_part(raw: &RawValue) -> Result<InputPart<'_>, Untranslatable> {
-    let input = serde_json::from_str::<InputPart<'_>>(raw.get()).ok();
-    input.filter(|input| !input.is_ambiguous()).ok_or(Untranslatable::Unreadable { field: PARTS })
+    fn parse_part(&self, raw: &'a RawValue) -> Result<InputPart<'a>, Untranslatable> {
+        let input = self.root.decode_inner::<InputPart<'_>>(raw).ok();
+        input.filter(|input| !input.is_ambiguous()).ok_or(Untranslatable::Unreadable { field: PARTS })
+    }
 }
 
 /// Converts an audio clip in one of the two formats of chat completions.

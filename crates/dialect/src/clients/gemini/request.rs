@@ -23,7 +23,7 @@ pub(crate) fn decode<'a>(
 ) -> Result<DecodedRequest<'a>, Untranslatable> {
     let mut rest = ObjectReader::of_node(root)?.in_camel_case()?;
     let generation = GenerationConfig::of(rest.take("generationConfig")?.unwrap_or_default())?;
-    let mut decoder = MessageDecoder::default();
+    let mut decoder = MessageDecoder::new(root);
     rest.take_raw("systemInstruction").map(|system| decoder.system(system)).transpose()?;
     decoder.contents(rest.take_raw("contents").ok_or(Untranslatable::Unreadable { field: "contents" })?)?;
     let MessageDecoder { messages, mut losses, .. } = decoder;

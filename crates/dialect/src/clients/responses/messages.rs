@@ -101,7 +101,7 @@ impl<'a> ItemDecoder<'a> {
     }
 
     fn item(&mut self, raw: &'a RawValue, mut item: Item<'a>) -> Result<(), Untranslatable> {
-        let loaded = decode_tools(item.tools.take().unwrap_or_default(), None, &mut self.tools)?;
+        let loaded = decode_tools(self.root, item.tools.take().unwrap_or_default(), None, &mut self.tools)?;
         match (item.kind.as_deref().unwrap_or("message"), item.call_id) {
             ("message", _) => self.message(&item)?,
             ("function_call" | "custom_tool_call", _) | ("tool_search_call", Some(_)) => {

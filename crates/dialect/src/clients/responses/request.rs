@@ -46,14 +46,14 @@ pub(crate) fn decode(root: Node<'_>) -> Result<DecodedRequest<'_>, Untranslatabl
     {
         return Err(Untranslatable::Unreadable { field: "input" });
     }
-    decode_tools(rest.take("tools")?.unwrap_or_default(), None, &mut decoder.tools)?;
+    decode_tools(root, rest.take("tools")?.unwrap_or_default(), None, &mut decoder.tools)?;
     instructions.map(|instructions| decoder.decode(instructions, "system")).transpose()?;
     input.map(|input| decoder.decode(input, "user")).transpose()?;
     let ItemDecoder { messages, mut tools, mut losses, .. } = decoder;
     let mut builder = RequestBuilder::default();
     builder.messages = messages;
     let choice =
-        rest.take_raw("tool_choice").map_or(Ok(None), |choice| decode_tool_choice(choice, &mut tools));
+        rest.take_raw("tool_choice").map_or(Ok(None), |choice| decode_tool_choice(root, choice, &mut tools));
     losses.reject_if(choice.is_err(), "tool_choice");
     if tools.web_search.is_some() {
         // The scan for billable features reads this limit, and it is sent with the search.

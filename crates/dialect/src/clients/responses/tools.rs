@@ -6,6 +6,7 @@
 use crate::chat::request::builder::{Function, Tool, ToolChoice};
 use crate::chat::request::decode_tools::{CallForm, WebSearch};
 use crate::clients::unsupported_fields::ToolList;
+use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::json_scan::string_value;
 use crate::wire::request_error::Untranslatable;
 use quorate_raw_json::{RawValue, to_raw_value};
@@ -51,8 +52,8 @@ struct ToolDefinition<'a> {
 }
 
 impl<'a> ToolDefinition<'a> {
-    fn of(raw: &'a RawValue) -> Result<Self, Untranslatable> {
-        serde_json::from_str(raw.get()).map_err(|_| Untranslatable::Unreadable { field: "tools" })
+    fn of(root: Node<'a>, raw: &'a RawValue) -> Result<Self, Untranslatable> {
+        root.decode_inner(raw).map_err(|_| Untranslatable::Unreadable { field: "tools" })
     }
 
     fn is_web_search(&self) -> bool {
@@ -87,13 +88,14 @@ pub(crate) fn with_grammar<'a>(description: Option<&RawValue>, format: &Value) -
 
 /// Decodes a list of tools. Returns the names of the functions in it.
 pub(super) fn decode_tools<'a>(
+    root: Node<'a>,
     list: Vec<&'a RawValue>,
     namespace: Option<&Cow<'a, str>>,
     tools: &mut ToolList<'a>,
 ) -> Result<Vec<Cow<'a, str>>, Untranslatable> {
     let mut names = Vec::new();
     for raw in list {
-        let tool = ToolDefinition::of(raw)?;
+        let tool = ToolDefinition::of(root, raw)?;
         match (tool.kind.as_str(), tool.execution.as_deref()) {
             ("function" | "custom", _) | (TOOL_SEARCH, Some("client")) => {
                 let function = tool.into_function(namespace.cloned());
@@ -101,7 +103,7 @@ pub(super) fn decode_tools<'a>(
                 tools.functions.push(Tool::function(function, None));
             }
             ("namespace", _) if namespace.is_none() && tool.name.len() <= NAMESPACE_BYTES_MAX => {
-                names.extend(decode_tools(tool.tools.unwrap_or_default(), Some(&tool.name), tools)?);
+                names.extend(decode_tools(root, tool.tools.unwrap_or_default(), Some(&tool.name), tools)?);
             }
             // Other providers cannot restrict a search to cached pages.
             _ if tool.is_web_search() && tool.external_web_access == Some(false) => {
@@ -125,6 +127,7 @@ pub(super) fn decode_tools<'a>(
 /// # Errors
 /// It forces a hosted tool other than the web search.
 pub(super) fn decode_tool_choice<'a>(
+    root: Node<'a>,
     raw: &'a RawValue,
     tools: &mut ToolList<'a>,
 ) -> Result<Option<ToolChoice<'a>>, Untranslatable> {
@@ -134,11 +137,11 @@ pub(super) fn decode_tool_choice<'a>(
     if let Some(word) = string_value(raw) {
         return Ok(Some(ToolChoice::Mode(mode(&word)?)));
     }
-    let choice = ToolDefinition::of(raw)?;
+    let choice = ToolDefinition::of(root, raw)?;
     match choice.kind.as_str() {
         "function" | "custom" => Ok(Some(ToolChoice::only(choice.name, choice.namespace))),
         "allowed_tools" => {
-            let listed = choice.tools.into_iter().flatten().map(ToolDefinition::of);
+            let listed = choice.tools.into_iter().flatten().map(|it| ToolDefinition::of(root, it));
             let allowed: Vec<_> = listed.collect::<Result<_, _>>()?;
             tools.web_search =
                 tools.web_search.take().filter(|_| allowed.iter().any(ToolDefinition::is_web_search));

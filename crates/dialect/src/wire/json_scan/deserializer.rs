@@ -1,7 +1,8 @@
 //! Decodes a value of a [`JsonBody`](super::json_body::JsonBody) with serde, and skips what the type does not read.
 //!
 //! Only lists, objects and strings without escapes are decoded here. Everything else, and every type error, is
-//! left to `serde_json`, so the results are the same.
+//! left to `serde_json`, so the results are the same. The one exception is that a struct is never read from the
+//! items of a list.
 
 use super::borrowed_value::{Children, Node};
 use quorate_raw_json::{RAW_VALUE, RawValue};
@@ -105,7 +106,15 @@ impl<'a> Deserializer<'a> for Validated<'a> {
         _: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value> {
-        if self.0.is_object() { visitor.visit_map(self.0.children()) } else { self.deserialize_seq(visitor) }
+        if self.0.is_object() {
+            return visitor.visit_map(self.0.children());
+        }
+        // Serde would take the items for the fields in their order. The scan for billable features finds fields by
+        // name, so it would miss an image or a tool that a translation then sends. PHP writes `[]` for `{}`.
+        if self.0.is_list() && self.0.items().next().is_some() {
+            return Err(Error::custom("expected an object"));
+        }
+        self.deserialize_seq(visitor)
     }
 
     #[inline]

@@ -41,7 +41,11 @@ pub(super) fn check_value<'a>(root: Node<'a>, value: Node<'a>) {
         model: Option<String>,
     }
     same::<Value>(value);
-    same::<Typed<'_>>(value);
+    if value.is_list() {
+        assert!(value.decode::<Typed<'_>>().is_err(), "{}", value.raw());
+    } else {
+        same::<Typed<'_>>(value);
+    }
     same::<Vec<&RawValue>>(value);
     same::<Option<BTreeMap<String, &RawValue>>>(value);
     assert_eq!(value.text().map(String::from), serde_json::from_str(value.raw()).ok());
