@@ -16,6 +16,9 @@ const GENERATION_BYTES_MAX: usize = 2 << 20;
 /// What an entry takes beside its findings, in a map that is half full.
 const ENTRY_BYTES: usize = 2 * size_of::<(u128, Entry)>() + 32;
 
+/// The salt of the fact that a service has changed a part.
+const CHANGED: u128 = u128::MAX;
+
 /// The outcomes of recently screened parts, in at most 8 MiB.
 pub struct Memory {
     /// The keys without findings, which are most. A new one may displace any other in its row.
@@ -79,15 +82,23 @@ impl Memory {
     }
 
     /// Returns how a service has changed a part, unless that has been displaced.
+    ///
+    /// Entries are displaced long before keys are. A part without its entry counts as varying, because its context
+    /// may still count as passed, and the service may find nothing in the part alone.
     #[must_use]
     pub fn change(&self, key: u128) -> Option<Change> {
-        if let Entry::Change(change) = self.entry(key)? { Some(change) } else { None }
+        let Some(Entry::Change(change)) = self.entry(key) else {
+            return self.contains(key ^ CHANGED).then_some(Change::Varying);
+        };
+        self.add(key ^ CHANGED);
+        Some(change)
     }
 
     /// Notes a change, and undoes [`Self::add`], so that the part is unknown once the change is displaced.
     pub fn set_change(&self, key: u128, change: Change) {
         let (row, tag) = self.place_of(key);
         row.iter().filter(|slot| slot.load(Relaxed) == tag).for_each(|slot| slot.store(0, Relaxed));
+        self.add(key ^ CHANGED);
         self.insert(key, Entry::Change(change));
     }
 
@@ -147,11 +158,11 @@ mod tests {
     }
 
     #[test]
-    fn a_part_whose_change_is_displaced_does_not_count_as_passed() {
+    fn a_part_whose_change_is_displaced_counts_as_varying_and_not_as_passed() {
         let memory = Memory::default();
         memory.add(0);
-        memory.set_change(0, Change::Varying);
-        (1..50_000).for_each(|key| memory.set_change(key, Change::Fixed(1)));
-        assert!(memory.change(0).is_none() && !memory.contains(0));
+        memory.set_change(0, Change::Fixed(1));
+        (1..50_000).for_each(|key| memory.add_findings(key, Arc::default()));
+        assert_eq!((memory.change(0), memory.contains(0)), (Some(Change::Varying), false));
     }
 }
