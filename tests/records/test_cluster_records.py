@@ -178,6 +178,7 @@ def test_a_node_that_is_drained_and_removed_leaves_its_records_and_bodies(trio):
     trio.lose(leaving)
     page = query(admin, "/requests", key=key["id"])
     assert (page["items"], page["partial"]) == (before, True)
+    assert "its drain has copied" in str(page["missing_nodes"])
     trio.done("node", "remove", node, "--yes", "-m", "scaled down", at=leader)
 
     for each in (admin, trio.admin_of(other)):

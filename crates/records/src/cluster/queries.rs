@@ -222,7 +222,15 @@ impl ClusterRecords {
         request: impl Fn(u64) -> Request,
         timeout: Duration,
     ) -> Replies<T> {
-        self.call_each(self.peers.members().into_iter().map(|member| member.node), request, timeout).await
+        let members = self.peers.members();
+        let mut replies = self.call_each(members.iter().map(|member| member.node), request, timeout).await;
+        let is_drained = |node| members.iter().any(|member| member.node == node && !member.is_serving);
+        for node in
+            replies.missing.iter_mut().filter(|it| replies.silent.contains(&it.node) && is_drained(it.node))
+        {
+            node.reason.push_str("; the result includes the records that its drain has copied");
+        }
+        replies
     }
 
     async fn call_each<T: DeserializeOwned + Send + 'static>(
