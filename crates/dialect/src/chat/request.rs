@@ -261,13 +261,6 @@ impl ChatRequest {
         (self.native_len.unwrap_or_else(internal_len) as u64).saturating_sub(media)
     }
 
-    /// Returns the length of the internal form less its media, if that is known without writing it.
-    fn text_len(&self) -> Option<usize> {
-        let DeferredBody { source, added_len, .. } = self.deferred.as_deref()?;
-        let added = (*added_len.get_or_init(|| decoded_messages::written_len(&source.decode())))?;
-        Some(self.body.bytes().len() + added)
-    }
-
     /// Returns the tokens that the provider adds for tools and schemas.
     fn tool_overhead(&self) -> Tokens {
         if self.has_template() {

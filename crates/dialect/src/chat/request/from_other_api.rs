@@ -63,6 +63,13 @@ impl ChatRequest {
         Some(Self { scanned, deferred, media, n_messages, n_tools, ..Self::of_internal(&self.body).ok()? })
     }
 
+    /// Returns the length of the internal form less its media, if that is known without writing it.
+    pub(super) fn text_len(&self) -> Option<usize> {
+        let DeferredBody { source, added_len, .. } = self.deferred.as_deref()?;
+        let added = (*added_len.get_or_init(|| decoded_messages::written_len(&source.decode())))?;
+        Some(self.body.bytes().len() + added)
+    }
+
     /// Returns the whole body of a request in another API. The first call writes it.
     pub(super) fn written(&self) -> Option<&InternalBody> {
         let DeferredBody { source, written, .. } = self.deferred.as_deref()?;
