@@ -109,6 +109,24 @@ fn gemini_part(part: &Value) -> Value {
 }
 
 #[test]
+fn an_image_block_with_another_media_type_is_bounded_as_a_file() {
+    let model = ModelBounds {
+        media: MediaBounds { image: Some(Tokens::new(1_000)), ..MediaBounds::default() },
+        ..model()
+    };
+    let is_small = |media_type: &str| {
+        let block =
+            json!({"type": "image", "source": {"type": "base64", "media_type": media_type, "data": "AAAA"}});
+        let Native { mut request, .. } =
+            native(ClientApi::Anthropic, &json!({"messages": [{"role": "user", "content": [block]}]}));
+        request.set_target_dialect(Dialect::Gemini, None);
+        request.prompt_bound(&model).unwrap().get() < CONTEXT
+    };
+    let types = ["image/png", "Image/PNG", "application/pdf", "video/mp4", "audio/mp3", "text/plain", ""];
+    assert_eq!(types.into_iter().filter(|it| is_small(it)).collect::<Vec<_>>(), ["image/png", "Image/PNG"]);
+}
+
+#[test]
 fn client_side_tools_are_bounded_by_their_bytes() {
     let function = json!({"type": "function", "name": "peek", "parameters": {}});
     let call = json!({"type": "custom_tool_call", "call_id": "c", "name": "patch", "input": "x"});

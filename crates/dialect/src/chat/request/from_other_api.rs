@@ -143,7 +143,9 @@ impl Scanned {
     /// Returns whether the scan has found all media that a translation would send. Only those are reserved.
     const fn covers(&self, decoded: MediaCounts) -> bool {
         let Features { images, audios, files, has_opaque_content, .. } = self.features;
-        has_opaque_content || decoded.images + decoded.audios + decoded.files <= images + audios + files
+        // A file's bound holds for any media.
+        let in_place_of_files = decoded.images.saturating_sub(images) + decoded.audios.saturating_sub(audios);
+        has_opaque_content || decoded.files + in_place_of_files <= files
     }
 }
 

@@ -3,7 +3,7 @@
 use super::classify_tools::updated_tools;
 use super::scan_state::Scan;
 use crate::api_and_operation_enums::client_api::ClientApi;
-use crate::chat::request::image_url_media_type::is_image_url;
+use crate::chat::request::image_url_media_type::{is_image_url, points_to_image};
 use crate::chat::request::inline_media::MediaContent;
 use crate::chat::request::unbounded_cost_reason::Unbounded;
 use crate::wire::google_field_names::{google_values, is_google_name};
@@ -109,7 +109,8 @@ impl Scan<'_> {
             "image" | "image_url" | "input_image" | "computer_screenshot" => {
                 // Some providers fetch any URL and bill the content by its actual type.
                 let in_source = part.all("source").flat_map(|source| source.all("url"));
-                let is_image = part.all("image_url").chain(in_source).all(|url| is_image_url(url.raw()));
+                let is_image = part.all("image_url").chain(in_source).all(|url| is_image_url(url.raw()))
+                    && !part.all("source").any(has_other_data);
                 self.media(if is_image { Media::Image } else { Media::File }, part);
             }
             "input_audio" => self.media(Media::Audio, part),
@@ -196,6 +197,12 @@ impl Scan<'_> {
             self.found.image_sizes.extend(content.image_size());
         }
     }
+}
+
+/// Returns whether a `source` has inline data that is not an image. A translation keeps its media type.
+fn has_other_data(source: Node<'_>) -> bool {
+    let is_image = source.text_at("media_type").is_some_and(|kind| points_to_image(&format!("data:{kind}")));
+    !is_image && source.all("data").next().is_some()
 }
 
 fn gemini_media(blob: Node<'_>) -> Media {
