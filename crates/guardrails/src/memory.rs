@@ -87,11 +87,11 @@ impl Memory {
     /// may still count as passed, and the service may find nothing in the part alone.
     #[must_use]
     pub fn change(&self, key: u128) -> Option<Change> {
-        let Some(Entry::Change(change)) = self.entry(key) else {
-            return self.contains(key ^ CHANGED).then_some(Change::Varying);
-        };
-        self.add(key ^ CHANGED);
-        Some(change)
+        if let Some(Entry::Change(change)) = self.entry(key) {
+            self.add(key ^ CHANGED);
+            return Some(change);
+        }
+        self.contains(key ^ CHANGED).then_some(Change::Varying).inspect(|it| self.set_change(key, *it))
     }
 
     /// Notes a change, and undoes [`Self::add`], so that the part is unknown once the change is displaced.
@@ -164,5 +164,7 @@ mod tests {
         memory.set_change(0, Change::Fixed(1));
         (1..50_000).for_each(|key| memory.add_findings(key, Arc::default()));
         assert_eq!((memory.change(0), memory.contains(0)), (Some(Change::Varying), false));
+        memory.keys.as_flattened().iter().for_each(|slot| slot.store(0, Relaxed));
+        assert_eq!(memory.change(0), Some(Change::Varying));
     }
 }
