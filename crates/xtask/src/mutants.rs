@@ -8,16 +8,16 @@ mod mutant_build_workspaces;
 mod mutation;
 mod options;
 pub(crate) mod run_jepsen_on_mutants;
-mod scratch_source_copy;
 mod simulator_choice;
+mod tree;
 mod verdict;
 
 use crate::workspace::Metadata;
 use anyhow::{Result, ensure};
 use mutation::Mutation;
 use options::Options;
-use scratch_source_copy::Tree;
 use std::path::Path;
+use tree::Tree;
 use verdict::Verdict;
 
 /// Fails unless a simulator catches each mutation with a seed that the unmutated program passes.

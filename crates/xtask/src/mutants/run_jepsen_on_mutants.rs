@@ -3,7 +3,7 @@
 use super::catalogue;
 use super::mutant_build_workspaces::NODES;
 use super::mutation::Edit;
-use super::scratch_source_copy::Tree;
+use super::tree::Tree;
 use crate::workspace::Metadata;
 use anyhow::{Context, Result, ensure};
 use serde::Deserialize;

@@ -11,8 +11,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use toml::{Table, Value};
 
-/// So many paths fit on any command line.
-const PATHS_PER_COPY: usize = 200;
+/// Where Cargo keeps each compiled crate with its fingerprint, in a profile's folder.
+const UNITS: &str = "build";
 
 /// The copy.
 #[derive(Debug)]
@@ -46,7 +46,7 @@ impl Tree {
     /// Starts the first build from the workspace's own, so that no library is compiled twice.
     fn seed_from(&self, program: &Metadata) -> Result<()> {
         let [built, copy] = [&program.target_directory, &self.target].map(|it| it.join(self.recipe.profile));
-        if copy.join(".fingerprint").exists() || self.recipe.own_profiles.is_some() || !built.exists() {
+        if copy.join(UNITS).exists() || self.recipe.own_profiles.is_some() || !built.exists() {
             return Ok(());
         }
         self.write(&[])?;
@@ -55,19 +55,7 @@ impl Tree {
             let modified = fs::metadata(program.workspace_root.join(path))?.modified()?;
             File::open(self.folder.join(path))?.set_modified(modified)?;
         }
-        // Fingerprints go last, so that Cargo trusts nothing of an interrupted copy.
-        for part in ["deps", "build", ".fingerprint"] {
-            fs::create_dir_all(copy.join(part))?;
-            let entries = fs::read_dir(built.join(part))?.map(|entry| Ok(entry?.path()));
-            let mut paths = entries.collect::<Result<Vec<_>>>()?;
-            // The other files are programs, and most of those are tests.
-            paths.retain(|path| path.is_dir() || path.extension().is_some());
-            for some in paths.chunks(PATHS_PER_COPY) {
-                let copied = Command::new("cp").arg("-a").args(some).arg(copy.join(part)).status()?;
-                ensure!(copied.success(), "cannot copy {}", built.display());
-            }
-        }
-        Ok(())
+        copy_units(&built, &copy)
     }
 
     /// Writes the version that these edits make of the right one. A file that would not change is left alone, so that
@@ -121,6 +109,18 @@ impl Tree {
         }
         Ok(())
     }
+}
+
+/// Copies the compiled crates from one profile's folder to another. Cargo sees nothing of an interrupted copy.
+fn copy_units(from: &Path, to: &Path) -> Result<()> {
+    let partial = to.join("partial");
+    if partial.exists() {
+        fs::remove_dir_all(&partial)?;
+    }
+    fs::create_dir_all(to)?;
+    let copied = Command::new("cp").arg("-a").arg(from.join(UNITS)).arg(&partial).status()?;
+    ensure!(copied.success(), "cannot copy {}", from.display());
+    Ok(fs::rename(partial, to.join(UNITS))?)
 }
 
 fn crates_of(recipe: &Recipe, program: &Metadata) -> Result<BTreeSet<PathBuf>> {
@@ -206,6 +206,27 @@ mod tests {
         let workspace = Metadata::load()?;
         let files = read_crates(&crates_of(&NODES, &workspace)?, &workspace.workspace_root)?;
         assert!(files.contains_key(Path::new("crates/prices/data/models.json")));
+        Ok(())
+    }
+
+    /// Fails when a new Cargo arranges its folders differently.
+    #[test]
+    fn cargo_does_not_compile_a_copied_build_again() -> Result<()> {
+        let folder = tempfile::tempdir()?;
+        let root = folder.path();
+        let manifest = "[workspace]\n[package]\nname = 'empty'\nedition = '2024'";
+        write_if_changed(&root.join("Cargo.toml"), manifest)?;
+        write_if_changed(&root.join("src/lib.rs"), "")?;
+        let is_fresh = |target: &str| -> Result<bool> {
+            let arguments = ["build", "--offline", "--message-format", "json", "--target-dir", target];
+            let output = Command::new(env!("CARGO")).args(arguments).current_dir(root).output()?;
+            ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+            Ok(String::from_utf8(output.stdout)?.contains(r#""fresh":true"#))
+        };
+        assert!(!is_fresh("first")?);
+        write_if_changed(&root.join("second/debug/partial/interrupted"), "")?;
+        copy_units(&root.join("first/debug"), &root.join("second/debug"))?;
+        assert!(is_fresh("second")?);
         Ok(())
     }
 
