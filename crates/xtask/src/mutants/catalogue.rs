@@ -22,15 +22,15 @@ pub(super) fn of_the_cluster() -> impl Iterator<Item = &'static Mutation> {
 
 /// The seeds that last caught the cluster's mutations. A stale entry only costs a search.
 const SEEDS: &[(&str, u64)] = &[
-    ("entries-told-unsynced", 60),
-    ("vote-answered-unsynced", 75),
-    ("no-operation-id", 0),
+    ("entries-told-unsynced", 0),
+    ("vote-answered-unsynced", 180),
+    ("no-operation-id", 7),
     ("snapshot-name-unsynced", 0),
     ("snapshot-not-in-memory", 0),
     ("read-not-confirmed", 1),
     ("lease-not-confirmed", 40),
-    ("lease-from-later", 10),
-    ("watermark-unsynced", 0),
+    ("lease-from-later", 11),
+    ("watermark-unsynced", 38),
     ("job-sent-unconfirmed", 22),
     ("no-wait-for-lease", 0),
     ("no-wait-for-grant", 0),
