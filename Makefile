@@ -254,6 +254,7 @@ test-simulation: gate-binaries
 	$(GATE_BIN)/quorate-simulator --seeds 1 --start 20267830 --any-coverage # a direct grant commits after a crash
 	$(GATE_BIN)/quorate-simulator --seeds 1 --start 4808 --any-coverage # an overspending request outlives its session
 	$(GATE_BIN)/quorate-simulator --seeds 1 --start 1799160477 --any-coverage # one entry grants, writes off and grants again
+	$(GATE_BIN)/quorate-simulator --seeds 1 --start 48428 --any-coverage # one entry writes off a grant and skips a last call
 	$(GATE_BIN)/quorate-simulator --seeds 30 --start $(DELEGATION_SEEDS) --any-coverage
 	$(GATE_BIN)/quorate-simulator --seeds 1 --start 1000000001434 --any-coverage # a watermark is written after its window is dropped
 	$(GATE_BIN)/quorate-simulator --seeds 1 --start 1000000004949 --any-coverage # a crash while an ended window holds a lost grant

@@ -37,6 +37,8 @@ impl World {
         }
         let at = self.log_time();
         let lapsed = self.lapsed_at(at);
+        let is_new = |grant: &&_| self.log.ledger.lapsed_grants().all(|earlier| earlier != **grant);
+        let written_off: Vec<_> = lapsed.iter().filter(is_new).copied().collect();
         let central = self.log.ledger.central().clone();
         let queued_rate_limits = self.queued_rate_limits();
         let allowed = AllowedEffects::of(&self.log.ledger, at, &command);
@@ -44,8 +46,9 @@ impl World {
         self.oracle.follow_write_offs(&lapsed, &self.log.ledger);
         let effects_check = allowed.check(&self.log.ledger, &outcome);
         let mut fairness = std::mem::take(&mut self.fairness);
-        let is_unsatisfiable =
-            |budget, session, queued: &QueueEntry| self.is_unsatisfiable(budget, session, queued);
+        let is_unsatisfiable = |budget, session, queued: &QueueEntry| {
+            self.is_unsatisfiable(budget, session, queued, &written_off)
+        };
         let fairness_check = fairness.check(&self.log.ledger, &command, &is_unsatisfiable);
         self.fairness = fairness;
         self.coverage.reach_if(fairness_check == Ok(Skipped::Unsatisfiable), Reached::PassedOver);

@@ -65,7 +65,16 @@ impl World {
     /// Returns whether too little was unreserved for a queued request at some instant since it arrived, apart
     /// from the grants of dead and silent sessions. Also returns `true` if the request has left its node's
     /// queue.
-    pub(crate) fn is_unsatisfiable(&self, budget: BudgetId, session: SessionId, queued: &QueueEntry) -> bool {
+    ///
+    /// `written_off` has the silent sessions' grants that the latest entry removed. The request has observed
+    /// its budget only before that entry.
+    pub(crate) fn is_unsatisfiable(
+        &self,
+        budget: BudgetId,
+        session: SessionId,
+        queued: &QueueEntry,
+        written_off: &[(SessionId, BudgetId, Amount)],
+    ) -> bool {
         let node = self.nodes.iter().find(|node| node.session() == Some(session));
         let Some(number) = node.and_then(|node| node.queued.get(&queued.id)) else { return true };
         let index = budget_index(budget);
@@ -74,7 +83,8 @@ impl World {
         let held = |report: BudgetReport| -> u64 {
             report.holdings.iter().filter(is_unknown).map(|holding| holding.outstanding.get()).sum()
         };
-        let in_doubt = report.map_or(0, held);
+        let removed = written_off.iter().filter(|(_, id, _)| *id == budget).map(|(.., amount)| amount.get());
+        let in_doubt = report.map_or(0, held) + removed.sum::<u64>();
         let least = self.requests[*number].least(index);
         least.is_some_and(|least| least < i128::from(queued.need.get()) + i128::from(in_doubt))
     }
