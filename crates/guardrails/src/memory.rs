@@ -41,12 +41,31 @@ enum Entry {
     Change(Change),
 }
 
+impl Entry {
+    fn bytes(&self) -> usize {
+        ENTRY_BYTES + if let Self::Findings(found) = self { size_of_val(&**found) } else { 0 }
+    }
+}
+
 /// When the newer generation is full, it replaces the older. An entry that is used moves to the newer.
 #[derive(Default)]
 struct Generations {
     newer: HashMap<u128, Entry>,
     newer_bytes: usize,
     older: HashMap<u128, Entry>,
+}
+
+impl Generations {
+    /// Returns the entries that are displaced, for the caller to free after it has released the lock.
+    fn insert(&mut self, key: u128, entry: Entry) -> Option<HashMap<u128, Entry>> {
+        let oldest = (self.newer_bytes + entry.bytes() > GENERATION_BYTES_MAX).then(|| {
+            self.newer_bytes = 0;
+            std::mem::replace(&mut self.older, std::mem::take(&mut self.newer))
+        });
+        self.newer_bytes += entry.bytes();
+        self.newer.insert(key, entry);
+        oldest
+    }
 }
 
 impl Default for Memory {
@@ -87,19 +106,21 @@ impl Memory {
     /// may still count as passed, and the service may find nothing in the part alone.
     #[must_use]
     pub fn change(&self, key: u128) -> Option<Change> {
+        // The key is written after the entry and read before it, so an entry that is being added is not taken for lost.
+        let was_changed = self.contains(key ^ CHANGED);
         if let Some(Entry::Change(change)) = self.entry(key) {
             self.add(key ^ CHANGED);
             return Some(change);
         }
-        self.contains(key ^ CHANGED).then_some(Change::Varying).inspect(|it| self.set_change(key, *it))
+        was_changed.then_some(Change::Varying).inspect(|it| self.set_change(key, *it))
     }
 
     /// Notes a change, and undoes [`Self::add`], so that the part is unknown once the change is displaced.
     pub fn set_change(&self, key: u128, change: Change) {
         let (row, tag) = self.place_of(key);
         row.iter().filter(|slot| slot.load(Relaxed) == tag).for_each(|slot| slot.store(0, Relaxed));
-        self.add(key ^ CHANGED);
         self.insert(key, Entry::Change(change));
+        self.add(key ^ CHANGED);
     }
 
     pub(crate) fn findings(&self, key: u128) -> Option<Arc<[Found]>> {
@@ -116,25 +137,16 @@ impl Memory {
             return Some(entry.clone());
         }
         let entry = generations.older.remove(&key)?;
-        drop(generations);
-        self.insert(key, entry.clone());
+        let oldest = generations.insert(key, entry.clone());
+        drop((generations, oldest));
         Some(entry)
     }
 
     fn insert(&self, key: u128, entry: Entry) {
-        let bytes = ENTRY_BYTES + if let Entry::Findings(found) = &entry { size_of_val(&**found) } else { 0 };
         // One part must not displace the findings of all others.
-        if bytes > GENERATION_BYTES_MAX / 16 {
-            return;
+        if entry.bytes() <= GENERATION_BYTES_MAX / 16 {
+            let _dropped_after_the_lock = self.entries.lock().insert(key, entry);
         }
-        let mut generations = self.entries.lock();
-        let oldest = (generations.newer_bytes + bytes > GENERATION_BYTES_MAX).then(|| {
-            let older = std::mem::take(&mut generations.newer);
-            std::mem::replace(&mut *generations, Generations { older, ..Generations::default() })
-        });
-        generations.newer.insert(key, entry);
-        generations.newer_bytes += bytes;
-        drop((generations, oldest));
     }
 }
 
@@ -166,5 +178,29 @@ mod tests {
         assert_eq!((memory.change(0), memory.contains(0)), (Some(Change::Varying), false));
         memory.keys.as_flattened().iter().for_each(|slot| slot.store(0, Relaxed));
         assert_eq!(memory.change(0), Some(Change::Varying));
+    }
+
+    #[test]
+    fn a_change_stays_fixed_while_another_thread_adds_or_moves_it() {
+        let (memory, newest) = (Memory::default(), AtomicU64::new(0));
+        let key = |number: u64| u128::from(number) << u64::BITS;
+        // The second of these is in the older generation for part of the time.
+        let read = |number: u64| [number, number.saturating_sub(5_000)].map(|it| memory.change(key(it)));
+        let (n_keys, mut seen) = (100_000, Vec::new());
+        std::thread::scope(|scope| {
+            scope.spawn(|| {
+                while let number = newest.load(Relaxed)
+                    && number < n_keys
+                {
+                    read(number);
+                }
+            });
+            for number in 1..=n_keys {
+                newest.store(number, Relaxed);
+                memory.set_change(key(number), Change::Fixed(1));
+                seen.extend(read(number));
+            }
+        });
+        assert!(!seen.contains(&Some(Change::Varying)));
     }
 }
