@@ -114,16 +114,19 @@ fn an_image_block_with_another_media_type_is_bounded_as_a_file() {
         media: MediaBounds { image: Some(Tokens::new(1_000)), ..MediaBounds::default() },
         ..model()
     };
-    let is_small = |media_type: &str| {
-        let block =
-            json!({"type": "image", "source": {"type": "base64", "media_type": media_type, "data": "AAAA"}});
+    let is_small = |source: Value| {
+        let block = json!({"type": "image", "source": source});
         let Native { mut request, .. } =
             native(ClientApi::Anthropic, &json!({"messages": [{"role": "user", "content": [block]}]}));
         request.set_target_dialect(Dialect::Gemini, None);
         request.prompt_bound(&model).unwrap().get() < CONTEXT
     };
     let types = ["image/png", "Image/PNG", "application/pdf", "video/mp4", "audio/mp3", "text/plain", ""];
-    assert_eq!(types.into_iter().filter(|it| is_small(it)).collect::<Vec<_>>(), ["image/png", "Image/PNG"]);
+    let inline = |kind: &&str| is_small(json!({"type": "base64", "media_type": kind, "data": "AAAA"}));
+    assert_eq!(types.into_iter().filter(inline).collect::<Vec<_>>(), ["image/png", "Image/PNG"]);
+    let url = "https://example.com/cat.png";
+    let linked = |data: Value| is_small(json!({"type": "url", "url": url, "media_type": "", "data": data}));
+    assert_eq!([json!(""), Value::Null, json!("AAAA")].map(linked), [true, true, false]);
 }
 
 #[test]

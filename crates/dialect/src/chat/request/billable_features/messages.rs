@@ -202,7 +202,8 @@ impl Scan<'_> {
 /// Returns whether a `source` has inline data that is not an image. A translation keeps its media type.
 fn has_other_data(source: Node<'_>) -> bool {
     let is_image = source.text_at("media_type").is_some_and(|kind| points_to_image(&format!("data:{kind}")));
-    !is_image && source.all("data").next().is_some()
+    // Some clients write every field, also the empty `data` of an image by URL.
+    !is_image && source.all("data").any(|data| !data.is_null() && data.raw() != r#""""#)
 }
 
 fn gemini_media(blob: Node<'_>) -> Media {
