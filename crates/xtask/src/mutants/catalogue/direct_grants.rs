@@ -4,7 +4,7 @@ use crate::mutants::mutation::{Edit, Mutation};
 
 const LEDGER: &str = "crates/ledger/src/ledger/grant_directly.rs";
 const GRANTS: &str = "crates/ledger/src/window_account/grant_and_recall.rs";
-const EVICTION: &str = "crates/wallet/src/wallet/evict_accounts.rs";
+pub(super) const EVICTION: &str = "crates/wallet/src/wallet/evict_accounts.rs";
 
 pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {

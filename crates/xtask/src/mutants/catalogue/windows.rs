@@ -1,5 +1,6 @@
 //! Mutations of advance grants and of the change from one window to the next.
 
+use super::direct_grants::EVICTION;
 use crate::mutants::mutation::{Edit, Mutation};
 
 const NEXT_WINDOW: &str = "crates/wallet/src/wallet/next_window_grants.rs";
@@ -48,11 +49,19 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "late-answer-revives-a-window",
         why: "a late response must not reopen a window that has ended on this node",
-        edits: &[Edit {
-            file: NEXT_WINDOW,
-            right: "self.account(budget).is_some_and(|open| open.window().id > granted.id)",
-            wrong: "self.account(budget).is_some_and(|open| open.window().id > granted.id) && false",
-        }],
+        // Either check alone keeps a finished window closed in the seed that is recorded for this mutation.
+        edits: &[
+            Edit {
+                file: NEXT_WINDOW,
+                right: "self.account(budget).is_some_and(|open| open.window().id > granted.id)",
+                wrong: "self.account(budget).is_some_and(|open| open.window().id > granted.id) && false",
+            },
+            Edit {
+                file: EVICTION,
+                right: "return !self.finished.lock().contains_key(&(budget, window.id));",
+                wrong: "return true;",
+            },
+        ],
         breaks: &["I1", "I3", "I4"],
     },
 ];
