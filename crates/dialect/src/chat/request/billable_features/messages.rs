@@ -203,7 +203,7 @@ impl Scan<'_> {
 fn has_other_data(source: Node<'_>) -> bool {
     let is_image = source.text_at("media_type").is_some_and(|kind| points_to_image(&format!("data:{kind}")));
     // Some clients write every field, also the empty `data` of an image by URL.
-    !is_image && source.all("data").any(|data| !data.is_null() && data.raw() != r#""""#)
+    !is_image && source.all("data").any(|data| data.raw() != r#""""#)
 }
 
 fn gemini_media(blob: Node<'_>) -> Media {
