@@ -75,8 +75,10 @@ def p99(calls):
     return sorted(call.took for call in calls)[len(calls) * 99 // 100 - 1]
 
 
-def served(calls, since, until):
-    return sum(call.status == 200 and since <= call.ended <= until for call in calls)
+def served(calls, since, until, latency=LATENCY):
+    """Counts each call by the part of its time at the provider that is in the period, because calls end in waves."""
+    overlaps = (min(call.ended, until) - max(call.ended - latency, since) for call in calls if call.status == 200)
+    return sum(max(overlap, 0) for overlap in overlaps) / latency
 
 
 @pytest.mark.parametrize("limit", ["16 permits", "64 permits", "1200 rpm", "24k tpm"])
@@ -112,7 +114,8 @@ def test_background_keys_get_their_share_while_interactive_keys_overload_the_pro
         time.sleep(8)
         since = time.monotonic()
         time.sleep(15)
-        counts = [served(calls, since, time.monotonic()) for calls in (patient, flood)]
-    print(f"background {counts[0]}, interactive {counts[1]}: a share of {counts[0] / sum(counts):.3f}")
+        until = time.monotonic()
+    counts = [served(calls, since, until, latency) for calls in (patient, flood)]
+    print(f"background {counts[0]:.0f}, interactive {counts[1]:.0f}: a share of {counts[0] / sum(counts):.3f}")
     assert {call.status for call in patient} == {200}
     assert 0.1 <= counts[0] / sum(counts) <= 0.3
