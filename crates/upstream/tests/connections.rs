@@ -224,13 +224,13 @@ async fn a_connection_is_filled_before_the_next_is_opened_and_is_then_reused() {
     assert_eq!(fixture.connections(), 2);
 }
 
-/// The server closes a connection at its 101st empty frame.
+/// The server closes a connection at its 101st empty frame that follows another.
 #[tokio::test]
 async fn empty_chunks_of_a_body_are_not_sent() {
     let Some(tls) = with_trusted_certificate("empty_chunks_of_a_body_are_not_sent") else { return };
     let fixture = Fixture::start(tls, 100, HttpVersion::Negotiated).await;
     let mut body = Wording::internal(Bytes::new());
-    body.rest = ["{", "", "}", ""].map(Bytes::from).into();
+    body.rest = ["{", "", "", "}", ""].map(Bytes::from).into();
     for _ in 0..101 {
         fixture.finish(vec![fixture.send_body(body.clone()).await.unwrap()]).await;
     }

@@ -1,6 +1,6 @@
-//! Hides a server's empty DATA frames from `h2`, which closes a connection at the 101st.
+//! Hides a server's empty DATA frames from `h2`, which closes a connection at the 101st that follows another.
 //!
-//! Some relays send one with each response. It carries nothing, so it is given a frame type that `h2` does not
+//! Some relays send them with each response. Such a frame carries nothing, so it is given a type that `h2` does not
 //! know, and must therefore ignore (RFC 9113, section 5.5).
 
 use super::connector::Socket;

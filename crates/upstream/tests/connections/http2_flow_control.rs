@@ -3,7 +3,7 @@
 use super::*;
 
 /// A provider that fills the window of its first `n_long` responses with frames of `frame_bytes`, and never ends
-/// them. Each later response has an empty frame and `{}`. It accepts one connection.
+/// them. Each later response has two empty frames and `{}`. It accepts one connection.
 async fn start(tls: ServerConfig, n_long: usize, frame_bytes: usize) -> Fixture {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has free ports");
     let base_url = format!("https://{}/v1", listener.local_addr().expect("it is bound"));
@@ -24,7 +24,7 @@ async fn start(tls: ServerConfig, n_long: usize, frame_bytes: usize) -> Fixture 
                     std::iter::repeat_n(Bytes::from(vec![b' '; frame_bytes]), body.capacity() / frame_bytes);
                 frames.for_each(|frame| body.send_data(frame, false).expect("it is open"));
             } else {
-                body.send_data(Bytes::new(), false).expect("it is open");
+                (0..2).for_each(|_| body.send_data(Bytes::new(), false).expect("it is open"));
                 body.send_data(Bytes::from_static(b"{}"), true).expect("it is open");
             }
             open.push((request, body));
