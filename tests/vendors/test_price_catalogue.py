@@ -391,7 +391,7 @@ def five_thousand_models(file_format):
 def peak_added_mib(cluster, work):
     """The most that each node holds during `work` above its least so far, so that memory which it returns hides nothing.
 
-    The allocator keeps freed memory for a second, so no peak falls between two samples.
+    The allocator keeps freed blocks below 32 MiB for seconds, so their peak cannot fall between two samples.
     """
     least = {node.pid: allocated_mib(node.pid) for node in cluster.nodes}
     added = dict.fromkeys(least, 0)

@@ -3,7 +3,7 @@
 use std::time::Duration;
 use std::{io, thread};
 
-/// mimalloc keeps freed memory for one second anyway.
+/// mimalloc keeps freed memory for four seconds anyway.
 const PURGE_INTERVAL: Duration = Duration::from_secs(2);
 
 #[global_allocator]

@@ -30,7 +30,7 @@ const USED_EVERY: usize = 10;
 /// An idle cluster deletes 2,000 expired children a second.
 const EXPIRY_SECONDS_MAX: f64 = 60.0;
 /// The allocator returns freed memory to the system within this time.
-const SETTLING: Duration = Duration::from_secs(3);
+const SETTLING: Duration = Duration::from_secs(7);
 /// A node keeps a grant for a minute, and then needs time to return it.
 const IDLE_AFTER: Duration = Duration::from_secs(80);
 /// With fewer children, buffers hide their memory, and the run does not wait until they are idle.

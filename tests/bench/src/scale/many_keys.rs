@@ -24,7 +24,7 @@ const KEYS_USED: usize = 1_000;
 /// More than the measurement of admission adds to the log.
 const SNAPSHOT_ENTRIES: u32 = 5_000;
 /// The allocator returns freed memory to the system within this time.
-const SETTLING: Duration = Duration::from_secs(5);
+const SETTLING: Duration = Duration::from_secs(7);
 
 /// Each figure's name, and whether it is a total that may grow with the keys.
 const FIGURES: [(&str, bool); 16] = [
