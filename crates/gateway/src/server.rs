@@ -36,8 +36,7 @@ use tokio::time::MissedTickBehavior;
 use tokio_util::either::Either::{Left as Plain, Right as Secure};
 use tokio_util::sync::CancellationToken;
 
-/// The timeout for the TLS handshake and the head of the first request. hyper applies none until it has detected
-/// the HTTP version.
+/// The timeout for the TLS handshake and the head of the first request.
 const FIRST_HEAD_TIMEOUT: Duration = Duration::from_secs(10);
 /// The timeout for the head of each later request, including idle time. It exceeds the minute for which load
 /// balancers keep idle connections, so that they never send a request on a connection that is closing.

@@ -56,11 +56,7 @@ impl Egress {
     }
 
     fn except(http: Option<&str>, https: Option<&str>, no_proxy: &str) -> Result<Self, &'static str> {
-        let mut exceptions = format!("{METADATA},{}", no_proxy.replace("*.", ".").replace([' ', ';'], ","));
-        if exceptions.split(',').any(|entry| entry == "*") {
-            // The matcher applies the wildcard only to names.
-            exceptions.push_str(",0.0.0.0/0,::/0");
-        }
+        let exceptions = format!("{METADATA},{}", no_proxy.replace("*.", ".").replace([' ', ';'], ","));
         let (direct, mut matcher) = (NoProxy::from_string(&exceptions), Matcher::builder().no(exceptions));
         let mut egress = Self::default();
         for (text, is_for_https) in [(http, false), (https, true)] {
