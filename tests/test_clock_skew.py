@@ -1,5 +1,7 @@
 """A clock that is off: the node leaves the lead, goes on serving, and says so."""
 
+import time
+
 import pytest
 
 from support.admin import Admin
@@ -35,6 +37,22 @@ def test_a_leader_whose_clock_jumps_leaves_the_lead_and_goes_on_serving(machines
     assert all(abs(node.metric("quorate_clock_skew_seconds")) < 0.3 for node in others)
     wrong.machine.recovers()
     eventually(lambda: wrong.metric("quorate_unfit_to_lead") == 0, 30, "a clock that is right again")
+
+
+@pytest.mark.timing
+def test_a_node_whose_clock_is_off_leads_at_once_if_no_other_has_the_latest_entries(machines):
+    leader = machines.leader()
+    wrong, behind = (node for node in machines.nodes if node is not leader)
+    wrong.machine.suffers(clock_ms=OFF_MS)
+    eventually(lambda: wrong.metric("quorate_unfit_to_lead") == 1, 30, "a node that knows that it should not lead")
+    behind.process.kill()
+    leader.admin.key()
+    leader.process.kill()
+    killed = time.monotonic()
+    behind.process = behind.file.start()
+    eventually(wrong.leads, 30, "a leader with the latest entries")
+    assert time.monotonic() - killed < 4, "the node waited for eight election timeouts"
+    eventually(behind.leads, 30, "a leader whose clock is right")
 
 
 @pytest.mark.timeout(180)

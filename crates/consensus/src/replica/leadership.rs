@@ -2,4 +2,5 @@
 
 pub(super) mod candidacy;
 pub(super) mod follower_progress;
+mod stale_candidates;
 mod transfer;

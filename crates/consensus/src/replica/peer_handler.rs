@@ -39,7 +39,7 @@ impl RequestHandler for PeerHandler {
                 Ok(voted) => Response::Vote((&voted).into()),
                 Err(error) => failed(&error),
             },
-            Request::PreVote(ballot) => match self.0.local.raft.pre_vote(ballot.into()).await {
+            Request::PreVote(ballot) => match self.pre_vote(ballot).await {
                 Ok(_) if self.0.storage.log.awaits_election(self.0.local.timings.election_max) => {
                     failed(&"an election may still be running")
                 }
@@ -73,6 +73,7 @@ impl RequestHandler for PeerHandler {
             Request::Applied { index } => self.applied(index).await,
             Request::History { version, index } => self.log_digest(version, index).await,
             Request::Append { append, .. } => {
+                self.0.leadership.stale_candidates.lock().clear();
                 heartbeat::respond(&self.0.local, &self.0.storage.log, append).await
             }
             Request::SnapshotBegin { .. } | Request::SnapshotChunk { .. } | Request::SnapshotEnd { .. } => {
@@ -166,6 +167,17 @@ impl PeerHandler {
             request.leadership_transfer_from = Some(raft.with_raft_state(|state| *state.vote_ref()).await?);
         }
         raft.vote(request).await
+    }
+
+    /// Passes a pre-vote to Raft, and notes a candidate whose log is behind this node's.
+    async fn pre_vote(&self, ballot: BallotV1) -> Result<VoteResponse<Types>, RaftError<Types>> {
+        let (local, request) = (&self.0.local, VoteRequest::from(ballot));
+        let candidate_log_end = request.last_log_id;
+        let response = local.raft.pre_vote(request).await?;
+        if candidate_log_end < response.last_log_id {
+            self.0.leadership.stale_candidates.lock().record(local.clock.mono(), local.timings.election_max);
+        }
+        Ok(response)
     }
 
     /// Redirects the peer to the leader.

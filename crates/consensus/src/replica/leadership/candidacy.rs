@@ -13,7 +13,7 @@ use quorate_membership::{self as membership, Objection, Unfit};
 use std::sync::Arc;
 
 /// After this many election timeouts without a leader, an unfit node stands for election too. The fit nodes
-/// may lack entries.
+/// may not stand, or may not reach a majority.
 const LEADERLESS_ELECTIONS_MAX: u32 = 8;
 
 /// The reason for a transfer of leadership.
@@ -80,7 +80,7 @@ impl Candidacy {
     }
 
     /// Returns a better node if this one is unfit or draining. This node then does not stand for election,
-    /// unless the cluster stays without a leader.
+    /// unless the other candidates lack its entries, or the cluster stays without a leader.
     fn update(
         &mut self,
         leadership: &Leadership,
@@ -105,7 +105,8 @@ impl Candidacy {
                 Some((membership::next_leader(&table, &view, local.id, it)?, Reason::Objection(it)))
             })
         };
-        local.raft.runtime_config().elect(quarantine.takes_part() && (better.is_none() || is_stuck));
+        let is_needed = is_stuck || leadership.stale_candidates.lock().need_this_node(now);
+        local.raft.runtime_config().elect(quarantine.takes_part() && (better.is_none() || is_needed));
         better
     }
 

@@ -3,6 +3,7 @@
 //! The view starts empty in each term. That errs on the safe side, because a new leader counts no member as
 //! caught up for long.
 
+use super::stale_candidates::StaleCandidates;
 use crate::raft_types::Types;
 use crate::replica::health::cluster_status::PeerStatus;
 use crate::replica::health::disk_and_clock_health_of_nodes::Health;
@@ -75,13 +76,20 @@ pub(crate) struct Leadership {
     pub(crate) local: Arc<LocalNode>,
     pub(super) health: Arc<Health>,
     progress: Mutex<FollowerProgress>,
+    pub(crate) stale_candidates: Mutex<StaleCandidates>,
     /// Held during a leadership transfer, because two targets at once would split the vote.
     pub(super) transfer_lock: tokio::sync::Mutex<()>,
 }
 
 impl Leadership {
     pub(crate) fn new(local: Arc<LocalNode>, health: Arc<Health>) -> Self {
-        Self { local, health, progress: Mutex::default(), transfer_lock: tokio::sync::Mutex::default() }
+        Self {
+            local,
+            health,
+            progress: Mutex::default(),
+            stale_candidates: Mutex::default(),
+            transfer_lock: tokio::sync::Mutex::default(),
+        }
     }
 
     /// Returns the leader's view of the members, or `None` if this node is not the leader.
