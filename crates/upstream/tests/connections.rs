@@ -230,7 +230,7 @@ async fn empty_chunks_of_a_body_are_not_sent() {
     let Some(tls) = with_trusted_certificate("empty_chunks_of_a_body_are_not_sent") else { return };
     let fixture = Fixture::start(tls, 100, HttpVersion::Negotiated).await;
     let mut body = Wording::internal(Bytes::new());
-    body.rest = ["{", "", "", "}", ""].map(Bytes::from).into();
+    body.rest = ["{", "", "", "", "}", ""].map(Bytes::from).into();
     for _ in 0..101 {
         fixture.finish(vec![fixture.send_body(body.clone()).await.unwrap()]).await;
     }
