@@ -23,8 +23,9 @@ const KEY_COUNTS: [u32; 3] = [10_000, 100_000, 1_000_000];
 const KEYS_USED: usize = 1_000;
 /// More than the measurement of admission adds to the log.
 const SNAPSHOT_ENTRIES: u32 = 5_000;
-/// The allocator returns freed memory to the system within this time.
-const SETTLING: Duration = Duration::from_secs(7);
+/// The allocator keeps freed memory for four seconds. Then it returns that of one 1 GiB arena every two seconds, and
+/// a million keys can take three arenas.
+const SETTLING: Duration = Duration::from_secs(11);
 
 /// Each figure's name, and whether it is a total that may grow with the keys.
 const FIGURES: [(&str, bool); 16] = [
