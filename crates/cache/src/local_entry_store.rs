@@ -3,6 +3,7 @@
 use crate::entry::{Entry, Freshness, Key};
 use crate::protocol::{BATCH_BYTES, Reply, Request, ReviewedLesson};
 use crate::semantic::{Advice, Calibration, Index};
+use moka::ops::compute::Op;
 use moka::policy::EvictionPolicy;
 use parking_lot::Mutex;
 use quorate_catalog::CacheOrigin;
@@ -191,7 +192,8 @@ impl Shard {
 
     fn insert(&self, key: Key, value: Value) {
         let bytes = value.bytes();
-        self.values.insert(key, value);
+        // Unlike `insert`, this takes the key's lock, which `remove_purged` relies on.
+        self.values.entry(key).and_upsert_with(|_| value);
         self.count_growth(bytes);
     }
 
@@ -220,11 +222,19 @@ impl Shard {
     pub(crate) fn drop_purged(&self, is_purged: IsPurged<'_>) {
         for (key, value) in &self.values {
             match value {
-                Value::Entry(entry) if is_purged(&entry.head.origin) => self.values.invalidate(&*key),
+                Value::Entry(entry) if is_purged(&entry.head.origin) => self.remove_purged(*key, is_purged),
                 Value::Entry(_) => {}
                 Value::Index(index, ..) => index.lock().forget(is_purged),
             }
         }
+    }
+
+    /// Checks the entry again under its key's lock, because a request may have replaced it with a valid one.
+    fn remove_purged(&self, key: Key, is_purged: IsPurged<'_>) {
+        self.values.entry(key).and_compute_with(|current| match current.map(moka::Entry::into_value) {
+            Some(Value::Entry(entry)) if is_purged(&entry.head.origin) => Op::Remove,
+            Some(Value::Entry(_) | Value::Index(..)) | None => Op::Nop,
+        });
     }
 
     /// Returns the number of entries and indexes, and their bytes.

@@ -1,5 +1,6 @@
 //! Three caches that call each other in memory, under paused time.
 
+use crate::protocol::Request;
 use crate::semantic::{Advice, Index, Lesson, Probe, Rule};
 use crate::{BoxFuture, Cache, Entry, Freshness, Head, Key, Lookup, Peers, Settings, entry::mix};
 use futures_util::future::join_all;
@@ -104,6 +105,29 @@ fn origin() -> CacheOrigin {
 
 fn noise(seed: u64, length: usize) -> Vec<u8> {
     (0..length as u64).map(|at| mix(mix(seed) ^ at) as u8).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn freeing_purged_entries_keeps_one_that_replaces_them_meanwhile() {
+    let network = Network::new(1 << 20);
+    let (shard, now) = (&network.cache(0).cluster().shard, network.mono());
+    let put = |number, origin| {
+        let head = Head { origin, ttl: MINUTE, cost_nano_usd: 1, headers: Vec::new() };
+        let entry = Entry::new(Arc::new(head), b"response", now).unwrap();
+        shard.execute((0, now), (Request::Put(vec![key(number)]), vec![entry]), &|_| false);
+    };
+    let later: CacheOrigin = serde_json::from_str(r#"{"revision":3,"route":"r","key":1}"#).unwrap();
+    let replacement = std::cell::Cell::new(Some(later));
+    put(0, origin());
+    shard.drop_purged(&|it| {
+        replacement.take().into_iter().for_each(|later| put(0, later));
+        *it == origin()
+    });
+    assert!(shard.contains(key(0)));
+
+    put(1, origin());
+    shard.drop_purged(&|it| *it == origin());
+    assert_eq!([0, 1].map(|number| shard.contains(key(number))), [true, false]);
 }
 
 #[tokio::test(start_paused = true)]
