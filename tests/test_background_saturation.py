@@ -51,7 +51,7 @@ def clients(nodes, key, route, count, pause=0):
     calls, stop = [], threading.Event()
     body = json.dumps({"model": route, "max_tokens": 16, "messages": [{"role": "user", "content": "hello"}]}).encode()
 
-    def run(node):
+    def run(number, node):
         with contextlib.closing(http.client.HTTPConnection(node.client_url.removeprefix("http://"), timeout=150)) as connection:
             while not stop.is_set():
                 started = time.monotonic()
@@ -59,10 +59,11 @@ def clients(nodes, key, route, count, pause=0):
                 response = connection.getresponse()
                 response.read()
                 calls.append(Call(response.status, time.monotonic() - started, time.monotonic()))
-                stop.wait(pause if response.status == 200 else 0.5)
+                # Clients that time out together and pause equally long would leave the queue empty meanwhile.
+                stop.wait(pause if response.status == 200 else number / count)
 
     with ThreadPoolExecutor(count) as pool:
-        running = [pool.submit(run, nodes[number % len(nodes)]) for number in range(count)]
+        running = [pool.submit(run, number, nodes[number % len(nodes)]) for number in range(count)]
         try:
             yield calls
         finally:
@@ -105,17 +106,17 @@ def test_background_keys_at_most_double_the_p99_of_an_interactive_key(world, lim
 
 @pytest.mark.parametrize(("limit", "latency"), [("40 permits", 5), ("1200 rpm", LATENCY), ("30k tpm", LATENCY)])
 def test_background_keys_get_their_share_while_interactive_keys_overload_the_provider(world, limit, latency):
-    """The share is 20 %. It counts a permit from when its request begins to queue for it."""
+    """The share is 20 %."""
     cluster, route = world[0], limited_route(world, limit, latency)
     interactive, background = cluster.admin.key(), cluster.admin.key(**{"class": "background"})
     with contextlib.ExitStack() as outer, clients(cluster.nodes[-1:], interactive, route, 250) as flood:
         eventually(lambda: any(call.status == 503 for call in flood), 60, "overload")
         patient = outer.enter_context(clients(cluster.nodes[:2], background, route, 30))
-        time.sleep(8)
+        time.sleep(max(8, 4 * latency))
         since = time.monotonic()
-        time.sleep(15)
+        time.sleep(max(15, 6 * latency))
         until = time.monotonic()
     counts = [served(calls, since, until, latency) for calls in (patient, flood)]
     print(f"background {counts[0]:.0f}, interactive {counts[1]:.0f}: a share of {counts[0] / sum(counts):.3f}")
     assert {call.status for call in patient} == {200}
-    assert 0.1 <= counts[0] / sum(counts) <= 0.3
+    assert 0.15 <= counts[0] / sum(counts) <= 0.3

@@ -26,6 +26,8 @@ pub struct BackgroundTurns {
 pub struct HeldTurn {
     turns: Arc<BackgroundTurns>,
     turn: Turn,
+    taken_at: MonoTime,
+    reserved_at: Option<MonoTime>,
 }
 
 /// A request's place in the queue, which it leaves when this is dropped.
@@ -43,7 +45,7 @@ impl BackgroundTurns {
     pub fn try_take(self: &Arc<Self>, demand: &Demand) -> Option<HeldTurn> {
         let turn = self.with_loads(|queue, load| queue.try_take(demand, load, self.now()))?;
         self.changed.notify_one();
-        Some(HeldTurn { turns: Arc::clone(self), turn })
+        Some(self.hold(turn))
     }
 
     /// Waits for a turn for one of the demands. Lower request numbers go first.
@@ -72,7 +74,7 @@ impl BackgroundTurns {
                 (queue.serve(load, now), queue.active_limits(now), queue.has_waiting())
             });
             for (number, turn) in served {
-                let turn = HeldTurn { turns: Arc::clone(self), turn };
+                let turn = self.hold(turn);
                 let waiter = self.waiters.lock().remove(&number);
                 // If the request has gone away, dropping its turn refunds it.
                 drop(waiter.map(|waiter| waiter.send(turn)));
@@ -89,6 +91,10 @@ impl BackgroundTurns {
                 () = tokio::time::sleep(interval), if !announced.is_empty() => {}
             }
         }
+    }
+
+    fn hold(self: &Arc<Self>, turn: Turn) -> HeldTurn {
+        HeldTurn { turns: Arc::clone(self), turn, taken_at: self.now(), reserved_at: None }
     }
 
     fn with_loads<T>(
@@ -113,6 +119,7 @@ impl HeldTurn {
 
     /// Records that the request has its reservation, so that the turn is no longer refunded.
     pub fn mark_reserved(&mut self) {
+        self.reserved_at.get_or_insert_with(|| self.turns.now());
         self.turns.queue.lock().mark_reserved(&mut self.turn);
     }
 
@@ -124,7 +131,13 @@ impl HeldTurn {
 
 impl Drop for HeldTurn {
     fn drop(&mut self) {
-        self.turns.queue.lock().release(std::mem::take(&mut self.turn));
+        let (turn, now) = (std::mem::take(&mut self.turn), self.turns.now());
+        let mut queue = self.turns.queue.lock();
+        if let Some(reserved_at) = self.reserved_at {
+            queue.note_times(&turn, reserved_at.since(self.taken_at), now.since(reserved_at));
+        }
+        queue.release(turn);
+        drop(queue);
         self.turns.changed.notify_one();
     }
 }

@@ -23,6 +23,8 @@ const NOTICE_DELAY: Duration = Duration::from_millis(100);
 const SAVED_MICROS: u64 = 100_000;
 /// A request without a cost bound counts as one part in this many of a limit.
 const UNBOUNDED_PARTS: u64 = 100;
+/// About this many of the latest turns make up the averages of [`TurnTimes`].
+const AVERAGED_TURNS: u128 = 32;
 
 /// The needs of a background request at one target.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -76,6 +78,15 @@ struct LimitState {
     active_since: MonoTime,
     /// `None` while the node has no background requests here.
     last_asked: Option<MonoTime>,
+    times: TurnTimes,
+}
+
+/// How long the turns that have ended queued and ran, as moving sums in microseconds.
+#[derive(Debug, Default)]
+struct TurnTimes {
+    count: u128,
+    queued: u128,
+    ran: u128,
 }
 
 impl Turn {
@@ -152,6 +163,16 @@ impl BackgroundQueue {
             let state = self.limits.entry(part.budget).or_default();
             state.credit_micros = state.credit_micros.saturating_add(part.micros.saturating_sub(micros));
             state.due_micros = state.due_micros.saturating_add(micros.saturating_sub(part.micros));
+        }
+    }
+
+    /// Records how long a turn queued for its reservation, and how long it then held that.
+    pub fn note_times(&mut self, turn: &Turn, queued: Duration, ran: Duration) {
+        for part in &turn.parts {
+            let times = &mut self.limits.entry(part.budget).or_default().times;
+            times.count += 1;
+            times.queued = times.queued - times.queued / AVERAGED_TURNS + queued.as_micros();
+            times.ran = times.ran - times.ran / AVERAGED_TURNS + ran.as_micros();
         }
     }
 
@@ -250,7 +271,7 @@ impl BackgroundQueue {
     fn fit(&mut self, part: &TurnPart, share_ppm: u32, load: &LimitLoad, now: MonoTime) -> Option<TurnPart> {
         let state = self.limits.entry(part.budget).or_default();
         if state.last_asked.replace(now).is_none() {
-            state.active_since = now;
+            (state.active_since, state.times) = (now, TurnTimes::default());
         }
         let peers = self.peers.get(&part.budget).into_iter().flat_map(BTreeMap::values);
         let known = 1 + peers.filter(|heard| now.since(**heard) < ACTIVE_FOR).count() as u64;
@@ -259,8 +280,11 @@ impl BackgroundQueue {
         let share = u128::from(load.limit.get()) * u128::from(share_ppm);
         // Reservations can be far above the cost, and take capacity until they are settled.
         let held = u128::from(state.held.saturating_add(amount).get());
-        let may_hold =
-            load.unit == Unit::Requests || state.turns == 0 || held <= share / MILLION / u128::from(nodes);
+        let mut held_max = share / MILLION / u128::from(nodes);
+        if load.unit == Unit::Permits {
+            held_max = state.times.turns_for(held_max, load.limit.split(2 * nodes));
+        }
+        let may_hold = load.unit == Unit::Requests || state.turns == 0 || held <= held_max;
         let micros = match load.period {
             Some(period)
                 if may_hold && state.due_micros.saturating_sub(state.credit_micros) <= now.micros() =>
@@ -281,6 +305,17 @@ impl BackgroundQueue {
 fn exceeds_share(amount: Amount, share_ppm: u32, load: &LimitLoad) -> bool {
     matches!(load.unit, Unit::Tokens | Unit::NanoUsd)
         && u128::from(amount.get()) * MILLION > u128::from(load.limit.get()) * u128::from(share_ppm)
+}
+
+impl TurnTimes {
+    /// Returns how many turns keep this many permits in use, given that a turn uses none while it queues. The
+    /// extra turns fill at most `half` of the limit.
+    ///
+    /// Each turn that has ended adds at most one, because the first to end are the shortest.
+    fn turns_for(&self, permits: u128, half: Amount) -> u128 {
+        let extra = (permits * self.queued + self.ran / 2).checked_div(self.ran).unwrap_or(0);
+        (permits + extra.min(self.count)).min(half.get().into()).max(permits)
+    }
 }
 
 impl LimitState {

@@ -4,6 +4,7 @@ use super::wallet_fixture::{Cluster, TEAM, at, cost};
 use quorate_domain::{Amount, BudgetId, Refill, SessionId, Unit};
 use quorate_ledger::Kind;
 use quorate_wallet::{BackgroundQueue, Demand, LimitLoad, Turn};
+use std::time::Duration;
 
 const A: BudgetId = BudgetId::new(1);
 const B: BudgetId = BudgetId::new(2);
@@ -47,6 +48,38 @@ fn permits_are_taken_up_to_half_of_the_limit_and_never_fewer_than_the_share() {
         let turns = take_all(&mut BackgroundQueue::default(), 1, permits(limit, here, elsewhere), 0);
         assert_eq!(turns.len(), expected, "{here} + {elsewhere} of {limit}");
     }
+}
+
+#[test]
+fn the_time_that_turns_queue_for_a_permit_does_not_lower_the_share() {
+    // The last case would need more turns than half of the limit.
+    for (wait, run, expected) in
+        [(0, 5_000, 20), (14_000, 60_000, 20), (2_000, 5_000, 20), (5_000, 5_000, 20), (2_000, 500, 10)]
+    {
+        let (mut queue, load) = (BackgroundQueue::default(), permits(100, 100, 0));
+        let (mut turns, mut running) = (Vec::<(u64, Turn)>::new(), Vec::new());
+        for millis in (0..1_480_000).step_by(100) {
+            for (_, turn) in turns.extract_if(.., |(start, _)| *start + run <= millis) {
+                queue.note_times(&turn, Duration::from_millis(wait), Duration::from_millis(run));
+                queue.release(turn);
+            }
+            turns.extend(take_all(&mut queue, 1, load, millis).into_iter().map(|turn| (millis + wait, turn)));
+            let started = turns.iter_mut().filter(|(start, _)| *start <= millis);
+            running.push(started.map(|(_, turn)| queue.mark_reserved(turn)).collect::<Vec<()>>().len());
+            assert!(turns.len() as u64 <= (21 + 20 * wait / run).min(50), "{wait} ms, for {run} ms");
+        }
+        let average = running.iter().sum::<usize>() as f64 / running.len() as f64;
+        assert!((average - f64::from(expected)).abs() <= 1.0, "{average} after {wait} ms, for {run} ms");
+    }
+}
+
+#[test]
+fn one_short_call_after_a_long_wait_adds_only_one_turn() {
+    let (mut queue, load) = (BackgroundQueue::default(), permits(100, 100, 0));
+    let turn = take_all(&mut queue, 1, load, 0).remove(0);
+    queue.note_times(&turn, Duration::from_secs(14), Duration::from_millis(10));
+    queue.release(turn);
+    assert_eq!(take_all(&mut queue, 1, load, 14_010).len(), 2);
 }
 
 #[test]
