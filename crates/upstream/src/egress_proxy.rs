@@ -3,9 +3,11 @@
 
 use http::Uri;
 use hyper_util::client::proxy::matcher::{Intercept, Matcher};
+use ipnet::IpNet;
 use quorate_domain::Secret;
 use reqwest::{ClientBuilder, NoProxy, Proxy, Url};
 use std::fmt;
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::{Arc, OnceLock};
 
 /// A proxy would reach its own machine and its own cloud identity at these addresses.
@@ -18,7 +20,7 @@ const INVALID: &str =
 /// The proxy configuration is global, like the TLS provider, because it describes the machine's network.
 static INSTALLED: OnceLock<Egress> = OnceLock::new();
 
-static DIRECT: Egress = Egress { proxies: Vec::new(), matcher: None, hosts: Vec::new() };
+static DIRECT: Egress = Egress { proxies: Vec::new(), matcher: None, hosts: Vec::new(), ignored: Vec::new() };
 
 /// The way to a provider and its token services.
 #[derive(Clone, Debug, Default)]
@@ -39,6 +41,8 @@ pub struct Egress {
     /// The same rules, for the connections that `reqwest` does not make.
     matcher: Option<Arc<Matcher>>,
     hosts: Vec<String>,
+    /// The exceptions that can match no host.
+    ignored: Vec<String>,
 }
 
 impl Egress {
@@ -56,9 +60,15 @@ impl Egress {
     }
 
     fn except(http: Option<&str>, https: Option<&str>, no_proxy: &str) -> Result<Self, &'static str> {
-        let exceptions = format!("{METADATA},{}", no_proxy.replace("*.", ".").replace([' ', ';'], ","));
+        let (mut exceptions, mut egress) = (METADATA.to_owned(), Self::default());
+        for entry in no_proxy.split([',', ' ', ';']).map(str::trim) {
+            match exception(entry) {
+                Some(exception) => exceptions.extend([",", &exception]),
+                // A URL may have a password.
+                None => egress.ignored.extend(entry.rsplit('@').next().map(str::to_owned)),
+            }
+        }
         let (direct, mut matcher) = (NoProxy::from_string(&exceptions), Matcher::builder().no(exceptions));
-        let mut egress = Self::default();
         for (text, is_for_https) in [(http, false), (https, true)] {
             let Some(text) = text else { continue };
             let url = parse_proxy(text)?;
@@ -72,6 +82,12 @@ impl Egress {
 
     /// Installs these proxies for the whole process. Only the first call has an effect.
     pub fn install(self) {
+        for entry in &self.ignored {
+            tracing::warn!(
+                entry,
+                "an entry of no_proxy is ignored; write a domain, an address or a range, without a scheme or a port"
+            );
+        }
         INSTALLED.get_or_init(|| self);
     }
 
@@ -109,6 +125,22 @@ impl Egress {
     }
 }
 
+/// Rewrites an entry of `NO_PROXY` for the matcher, which knows no wildcard but a lone `*`. Returns `None` if it
+/// can match no host.
+fn exception(entry: &str) -> Option<String> {
+    let prefix = entry.trim_end_matches(".*");
+    let octets: Result<Vec<u8>, _> = prefix.split('.').map(str::parse).collect();
+    if let Some(mut octets) = octets.ok().filter(|it| prefix != entry && it.len() < 4) {
+        let bits = 8 * octets.len();
+        octets.resize(4, 0);
+        return Some(format!("{}/{bits}", Ipv4Addr::from_octets(octets.try_into().ok()?)));
+    }
+    let host = entry.strip_prefix("*.").unwrap_or(entry);
+    let host = host.strip_prefix('[').and_then(|it| it.strip_suffix(']')).unwrap_or(host);
+    let is_address = host.parse::<IpAddr>().is_ok() || host.parse::<IpNet>().is_ok();
+    (entry == "*" || is_address || !host.contains(['*', ':', '/'])).then(|| host.to_owned())
+}
+
 /// Reads a proxy's URL. The error does not repeat it.
 pub(crate) fn parse_proxy(text: &str) -> Result<Url, &'static str> {
     // As in curl. TLS to the provider runs inside the tunnel.
@@ -136,6 +168,31 @@ mod tests {
             };
             assert_eq!(["*", "*.internal"].map(is_proxied), [false, true], "{origin}");
         }
+    }
+
+    #[test]
+    fn an_exception_matches_what_it_means_or_is_reported() {
+        let egress = |no_proxy| Egress::new(Some("proxy:3128"), None, no_proxy).unwrap();
+        for (no_proxy, direct, proxied) in [
+            ("10.*", "10.1.2.3", "11.1.2.3"),
+            ("10.*.*.*", "10.1.2.3", "11.1.2.3"),
+            ("a.test; 192.168.*", "192.168.7.1", "192.169.7.1"),
+            ("192.0.2.*", "192.0.2.9", "192.0.3.9"),
+            ("192.0.2.0/24", "192.0.2.9", "192.0.3.9"),
+            ("*.example.com", "a.example.com", "notexample.com"),
+            ("[2001:db8::1]", "[2001:db8::1]", "[2001:db8::2]"),
+        ] {
+            let egress = egress(no_proxy);
+            let is_proxied = |host| egress.proxy_for(&format!("http://{host}").parse().unwrap()).is_some();
+            assert_eq!([direct, proxied].map(is_proxied), [false, true], "{no_proxy}");
+            assert!(egress.ignored.is_empty(), "{no_proxy}");
+        }
+        for entry in
+            ["api-*.example.com", "10.*.0.1", "*.*", "10.0.0.0/33", "example.com:443", "https://example.com"]
+        {
+            assert_eq!(egress(entry).ignored, [entry]);
+        }
+        assert_eq!(egress("http://user:password@example.com").ignored, ["example.com"]);
     }
 
     #[test]
