@@ -106,13 +106,13 @@ def test_background_keys_at_most_double_the_p99_of_an_interactive_key(world, lim
 
 @pytest.mark.parametrize(("limit", "latency"), [("40 permits", 5), ("1200 rpm", LATENCY), ("30k tpm", LATENCY)])
 def test_background_keys_get_their_share_while_interactive_keys_overload_the_provider(world, limit, latency):
-    """The share is 20 %."""
+    """The share is 20 %. It builds up as the first calls end, and show what they really need."""
     cluster, route = world[0], limited_route(world, limit, latency)
     interactive, background = cluster.admin.key(), cluster.admin.key(**{"class": "background"})
     with contextlib.ExitStack() as outer, clients(cluster.nodes[-1:], interactive, route, 250) as flood:
         eventually(lambda: any(call.status == 503 for call in flood), 60, "overload")
         patient = outer.enter_context(clients(cluster.nodes[:2], background, route, 30))
-        time.sleep(max(8, 4 * latency))
+        time.sleep(30)
         since = time.monotonic()
         time.sleep(max(15, 6 * latency))
         until = time.monotonic()

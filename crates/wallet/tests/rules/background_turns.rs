@@ -68,8 +68,8 @@ fn the_time_that_turns_queue_for_a_permit_does_not_lower_the_share() {
             running.push(started.map(|(_, turn)| queue.mark_reserved(turn)).collect::<Vec<()>>().len());
             assert!(turns.len() as u64 <= (21 + 20 * wait / run).min(50), "{wait} ms, for {run} ms");
         }
-        let average = running.iter().sum::<usize>() as f64 / running.len() as f64;
-        assert!((average - f64::from(expected)).abs() <= 1.0, "{average} after {wait} ms, for {run} ms");
+        let average = (running.iter().sum::<usize>() + running.len() / 2) / running.len();
+        assert_eq!(average, expected, "{wait} ms, for {run} ms");
     }
 }
 
