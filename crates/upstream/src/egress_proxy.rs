@@ -61,11 +61,12 @@ impl Egress {
 
     fn except(http: Option<&str>, https: Option<&str>, no_proxy: &str) -> Result<Self, &'static str> {
         let (mut exceptions, mut egress) = (METADATA.to_owned(), Self::default());
-        for entry in no_proxy.split([',', ' ', ';']).map(str::trim) {
+        for entry in no_proxy.split([',', ' ', ';']).map(str::trim).filter(|it| !it.is_empty()) {
             match exception(entry) {
                 Some(exception) => exceptions.extend([",", &exception]),
-                // A URL may have a password.
-                None => egress.ignored.extend(entry.rsplit('@').next().map(str::to_owned)),
+                // Any entry may then be part of a URL's password.
+                None if no_proxy.contains('@') => egress.ignored.push("(hidden)".to_owned()),
+                None => egress.ignored.push(entry.to_owned()),
             }
         }
         let (direct, mut matcher) = (NoProxy::from_string(&exceptions), Matcher::builder().no(exceptions));
@@ -138,7 +139,9 @@ fn exception(entry: &str) -> Option<String> {
     let host = entry.strip_prefix("*.").unwrap_or(entry);
     let host = host.strip_prefix('[').and_then(|it| it.strip_suffix(']')).unwrap_or(host);
     let is_address = host.parse::<IpAddr>().is_ok() || host.parse::<IpNet>().is_ok();
-    (entry == "*" || is_address || !host.contains(['*', ':', '/'])).then(|| host.to_owned())
+    let is_domain = host.contains(char::is_alphabetic)
+        && host.chars().all(|it| it.is_ascii_alphanumeric() || ".-_".contains(it));
+    (entry == "*" || is_address || is_domain).then(|| host.to_owned())
 }
 
 /// Reads a proxy's URL. The error does not repeat it.
@@ -187,12 +190,19 @@ mod tests {
             assert_eq!([direct, proxied].map(is_proxied), [false, true], "{no_proxy}");
             assert!(egress.ignored.is_empty(), "{no_proxy}");
         }
-        for entry in
-            ["api-*.example.com", "10.*.0.1", "*.*", "10.0.0.0/33", "example.com:443", "https://example.com"]
-        {
+        for entry in [
+            "api-*.example.com",
+            "10.*.0.1",
+            "*.*",
+            "192.168.",
+            "<local>",
+            "10.0.0.0/33",
+            "example.com:443",
+            "https://example.com",
+        ] {
             assert_eq!(egress(entry).ignored, [entry]);
         }
-        assert_eq!(egress("http://user:password@example.com").ignored, ["example.com"]);
+        assert_eq!(egress("http://user:pass;word@example.com").ignored, ["(hidden)"; 2]);
     }
 
     #[test]
