@@ -225,6 +225,21 @@ def test_the_command_line_founds_a_cluster_of_two_nodes_that_wait_and_shows_the_
     assert again.returncode == 8 and "next:" in again.stderr, again
 
 
+def test_commands_that_need_no_key_work_before_the_token_file_exists(waiting):
+    founder, _ = waiting("founded-early")
+    other, _ = waiting("joined-early")
+    early = {"QUORATE_SERVER": f"http://{founder.admin}", "QUORATE_TOKEN_FILE": str(founder.data / "admin-token")}
+    refused = run("cluster", "status", **early)
+    assert refused.returncode == 1 and "could not read the token file" in refused.stderr, refused
+    for words in ("key mint", "secrets generate-key", "probe livez", "cluster init"):
+        ended = run(*words.split(), **early)
+        assert ended.returncode == 0 and ended.stdout, ended
+    other.folder.joinpath("token").write_text(run("token", "create", **early).stdout)
+    elsewhere = {"QUORATE_SERVER": f"http://{other.admin}", "QUORATE_TOKEN_FILE": str(other.data / "admin-token")}
+    joined = run("cluster", "join", "--join-token-file", other.folder / "token", **elsewhere)
+    assert joined.returncode == 0, joined
+
+
 @pytest.mark.timeout(120)
 def test_a_node_that_is_told_to_stop_gives_requests_one_deadline_whatever_becomes_of_their_clients(tmp_path):
     file = NodeFile(tmp_path, found=True)

@@ -336,6 +336,18 @@ pub(crate) enum RemoteCommand {
     Import(ImportVerb),
 }
 
+impl RemoteCommand {
+    /// Returns whether the command works before a cluster has made its first admin key.
+    pub(crate) const fn needs_no_key(&self) -> bool {
+        matches!(
+            self,
+            Self::Probe(_)
+                | Self::Cluster(ClusterVerb::Init(_) | ClusterVerb::Join { .. })
+                | Self::Secrets(SecretsVerb::GenerateKey)
+        )
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -40,7 +40,7 @@ fn main() -> ExitCode {
 }
 
 fn run(arguments: Arguments) -> Result<(), CliError> {
-    let Arguments { connection, output, command } = arguments;
+    let Arguments { mut connection, output, command } = arguments;
     let output = Output::new(output);
     match command {
         Command::Serve(serve) => {
@@ -59,9 +59,12 @@ fn run(arguments: Arguments) -> Result<(), CliError> {
         Command::Connect(connect) => on_one_thread(connect.run(&connection, &output)),
         Command::Doctor(doctor) => on_one_thread(doctor.run(connection, &output)),
         Command::Debug(debug) => on_one_thread(debug.run(connection)),
-        // The token's file may not exist before the cluster does.
         Command::Remote(command) if matches!(*command, RemoteCommand::Key(KeyVerb::Mint)) => mint(&output),
-        Command::Remote(command) => on_one_thread(run_remote(*command, &Client::new(connection)?, &output)),
+        Command::Remote(command) => {
+            // The token's file may not exist before the cluster does.
+            connection.token_file.take_if(|path| command.needs_no_key() && !path.exists());
+            on_one_thread(run_remote(*command, &Client::new(connection)?, &output))
+        }
     }
 }
 
