@@ -4,6 +4,7 @@ import contextlib
 import os
 import re
 import time
+from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -38,8 +39,11 @@ def peak_mib(process):
     return int(re.search(r"VmHWM:\s+(\d+)", (process / "status").read_text())[1]) / 1024
 
 
-def cpu_seconds(process):
-    return sum(map(int, (process / "stat").read_text().split()[13:15])) / os.sysconf("SC_CLK_TCK")
+def work(process):
+    """Returns the CPU seconds in the program and in the kernel, and the bytes that it has read and written."""
+    user, kernel = (int(it) / os.sysconf("SC_CLK_TCK") for it in (process / "stat").read_text().split()[13:15])
+    moved = sum(map(int, re.findall(r"[rw]char: (\d+)", (process / "io").read_text())))
+    return Counter(user_s=user, kernel_s=kernel, bytes=moved)
 
 
 def spools(process):
@@ -50,22 +54,25 @@ def spools(process):
 @pytest.mark.parametrize(("kind", "has_end_users"), [*((it, False) for it in BATCHES), (OpenAi, True)])
 def test_250_mb_take_at_most_64_mib_and_linear_time(tmp_path, kind, has_end_users, record_property):
     with alone(tmp_path, kind, "1000") as (own, inbox, process), ThreadPoolExecutor(1) as pool, client(own) as http:
-        text, seconds, waits = "word " * 475, [], []
+        text, costs, waits = "word " * 475, [], []
         assert send(own, [question(own)]).is_success
         (process / "clear_refs").write_text("5")
         before = peak_mib(process)
         for count in (10_000, 100_000):
             lines = [question(own, text, **({"user": f"customer-{n}"} if has_end_users else {})) for n in range(count)]
-            began, sending = cpu_seconds(process), pool.submit(send, own, lines)
+            began, sending = work(process), pool.submit(send, own, lines)
             while not sending.done():
                 waits.append(http.get("/v1/models").raise_for_status().elapsed.total_seconds())
                 time.sleep(0.1)
             assert sending.result().is_success, sending.result().text
-            seconds.append(cpu_seconds(process) - began)
+            costs.append(work(process) - began)
         extra, wait = peak_mib(process) - before, sorted(waits)[len(waits) * 3 // 4]
-        record_property("figures", {"mib": extra, "cpu_s": seconds, "wait_s": wait})
+        record_property("figures", {"mib": extra, "costs": [dict(it) for it in costs], "wait_s": wait})
         assert len(inbox.requests()) == 100_000
-        assert extra <= 64 and seconds[1] <= 12 * seconds[0] and wait < 0.1
+        assert extra <= 64 and wait < 0.1
+        # The kernel's time for a byte depends on the machine's page cache, so the bytes stand in for it.
+        small, large = costs
+        assert large["user_s"] <= 12 * small["user_s"] and large["bytes"] <= 12 * small["bytes"]
 
 
 def test_50_000_short_lines_run_on_a_budget_that_covers_ordinary_answers(tmp_path):
