@@ -231,7 +231,12 @@ def test_commands_that_need_no_key_work_before_the_token_file_exists(waiting):
     early = {"QUORATE_SERVER": f"http://{founder.admin}", "QUORATE_TOKEN_FILE": str(founder.data / "admin-token")}
     refused = run("cluster", "status", **early)
     assert refused.returncode == 1 and "could not read the token file" in refused.stderr, refused
-    for words in ("key mint", "secrets generate-key", "probe livez", "cluster init"):
+    checked = run("doctor", "--config", founder.path, "--output", "json", **early)
+    *machine, cluster = json.loads(checked.stdout)
+    assert checked.returncode == 1 and machine and "could not read the token file" in cluster["said"], checked
+    litellm = founder.folder / "litellm.yaml"
+    litellm.write_text("model_list: [{model_name: a, litellm_params: {model: openai/gpt-4o, api_key: os.environ/KEY}}]")
+    for words in ("key mint", "secrets generate-key", "probe livez", f"import litellm {litellm}", "cluster init"):
         ended = run(*words.split(), **early)
         assert ended.returncode == 0 and ended.stdout, ended
     other.folder.joinpath("token").write_text(run("token", "create", **early).stdout)

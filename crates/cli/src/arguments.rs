@@ -344,6 +344,7 @@ impl RemoteCommand {
             Self::Probe(_)
                 | Self::Cluster(ClusterVerb::Init(_) | ClusterVerb::Join { .. })
                 | Self::Secrets(SecretsVerb::GenerateKey)
+                | Self::Import(ImportVerb::Litellm { .. })
         )
     }
 }

@@ -32,7 +32,15 @@ impl Doctor {
             machine_checks::examine(config, &mut findings);
         }
         if has_key || self.config.is_none() {
-            cluster_checks::examine(&Client::new(connection)?, &mut findings).await;
+            match Client::new(connection) {
+                Ok(client) => cluster_checks::examine(&client, &mut findings).await,
+                // A machine is checked before its cluster has written the token file.
+                Err(error @ CliError::Io { .. }) if self.config.is_some() => {
+                    let next = "correct that file, or give no admin key to check only this machine";
+                    findings.add("cluster", (Severity::Fail, error.to_string()), next);
+                }
+                Err(error) => return Err(error),
+            }
         } else {
             findings.ok("cluster", "skipped: no admin key was given");
         }
