@@ -141,6 +141,9 @@ impl CliError {
         match self.next() {
             "" => format!("error: {self}"),
             next if matches!(self, Self::Unhealthy { .. }) => format!("Next: {next}"),
+            next if matches!(self, Self::DoctorFindings(10, _)) => {
+                format!("warning: {self}\n   next: {next}")
+            }
             next => format!("error: {self}\n next: {next}"),
         }
     }
@@ -226,6 +229,12 @@ mod tests {
     fn refused(status: u16, code: &str) -> CliError {
         let text = |text: &str| text.to_owned();
         CliError::Refused { status, code: code.to_owned(), message: text("no"), next: text("try y") }
+    }
+
+    #[test]
+    fn the_doctors_warnings_are_not_called_errors() {
+        let text = |exit| CliError::DoctorFindings(exit, "checks".to_owned()).to_text();
+        assert!(text(10).starts_with("warning: checks") && text(1).starts_with("error: checks"));
     }
 
     #[test]
