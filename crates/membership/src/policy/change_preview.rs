@@ -285,6 +285,8 @@ impl std::fmt::Display for Plan {
             return write!(f, "leader {from} → {to}");
         }
         let Tolerance { before, during, after } = self.tolerance;
+        let [before, during, after] = [before, during, after]
+            .map(|spare| if spare < 0 { "no quorum".to_owned() } else { spare.to_string() });
         write!(f, "voters {} → {}", ids(&self.voters_before), ids(&self.voters_after))?;
         write!(f, ", quorum {} → {}", self.quorum_before, self.quorum_after)?;
         write!(f, ", may fail: {before} → {during} → {after}")

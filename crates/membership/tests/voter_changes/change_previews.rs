@@ -22,6 +22,12 @@ fn a_removal_plan_names_the_new_voter_and_the_fault_tolerance() {
 }
 
 #[test]
+fn a_plan_that_leaves_no_quorum_says_so() {
+    let plan = Cluster::of(1, 1).plan(&Drain(id(1), None)).unwrap();
+    assert_eq!(plan.to_string(), "voters {1} → {1}, quorum 1 → 1, may fail: 0 → 0 → no quorum");
+}
+
+#[test]
 fn without_a_learner_the_number_of_voters_stays_odd() {
     let mut cluster = Cluster::of(5, 5);
     cluster.drain(3);

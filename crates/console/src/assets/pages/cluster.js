@@ -196,7 +196,9 @@ function nodeCard(node, status) {
 function planned(verb, node, [target, body], command) {
   return action(verb, "operate", async () => {
     const { plan } = await call("POST", withQuery(target, { dry_run: true }), body);
-    const { before, during, after } = plan.tolerance;
+    const [before, during, after] = [plan.tolerance.before, plan.tolerance.during, plan.tolerance.after].map((spare) =>
+      spare < 0 ? "no quorum" : spare,
+    );
     const summary = facts({
       Voters: `${plan.voters_before.join(", ")} → ${plan.voters_after.join(", ")}`,
       Quorum: `${plan.quorum_before} → ${plan.quorum_after}`,
