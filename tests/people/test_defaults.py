@@ -151,7 +151,7 @@ def test_undo_switches_between_an_own_limit_and_the_default(company):
         assert [(it["limit"], it.get("default")) for it in company.budgets(subject)] == [expected]
 
 
-@pytest.mark.campaign
+@pytest.mark.timing
 @pytest.mark.timeout(900)
 def test_a_default_for_100_000_users_comes_changes_and_goes_without_a_failed_request(own_cluster):
     admin = own_cluster.admin
