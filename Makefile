@@ -264,6 +264,7 @@ test-simulation: gate-binaries
 	$(GATE_BIN)/quorate-cluster-simulator --seeds 1 --start 1000000000007 --any-coverage # a child key expires before its commit
 	$(GATE_BIN)/quorate-cluster-simulator --seeds 1 --start 1001799148844 --any-coverage # all disks stall during an election
 	$(GATE_BIN)/quorate-cluster-simulator --seeds 1 --start 1799433789 --any-coverage # only an unfit node has the latest entries
+	$(GATE_BIN)/quorate-cluster-simulator --seeds 1 --start 1799546328 --any-coverage # reserved requests wait for a lease
 
 PYTEST = .venv/bin/python -m pytest tests -n $(WORKERS) --dist loadfile --durations 10
 

@@ -4,7 +4,9 @@ use super::{Checker, HoldingKey, TrueSpending, Wait};
 use crate::end_user_copies::EndUserCopies;
 use quorate_domain::{BudgetId, SessionId};
 use quorate_ledger::Ledger;
+use quorate_wallet::Wallet;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 impl Checker {
@@ -12,17 +14,20 @@ impl Checker {
     pub(crate) fn sample_unreserved(
         &mut self,
         ledger: &Ledger,
-        held_by_queued: &BTreeMap<BudgetId, u64>,
+        wallets: impl Iterator<Item = Arc<Wallet>>,
         at: Duration,
     ) {
         self.copies.observe(ledger);
+        if self.waits.is_empty() {
+            return;
+        }
+        let taken = taken_from(wallets);
         let mut waits = std::mem::take(&mut self.waits);
         let mut known: BTreeMap<BudgetId, i128> = BTreeMap::new();
-        let held = |budget| i128::from(held_by_queued.get(&budget).copied().unwrap_or(0));
         for wait in waits.values_mut() {
             wait.add_new_copies(ledger, &self.copies);
             for (budget, need) in &wait.budgets {
-                let unreserved = || self.unreserved(ledger, *budget) - held(*budget);
+                let unreserved = || self.unreserved(ledger, *budget, &taken);
                 let unreserved = *known.entry(*budget).or_insert_with(unreserved);
                 let now = left_by_others(
                     ledger,
@@ -41,18 +46,19 @@ impl Checker {
     ///
     /// A grant to a specific request counts as reserved, whether or not the request has taken it. Counting it
     /// twice understates the result, which may hide a false denial but never invents one.
-    fn unreserved(&self, ledger: &Ledger, budget: BudgetId) -> i128 {
+    fn unreserved(&self, ledger: &Ledger, budget: BudgetId, taken: &BTreeMap<HoldingKey, u64>) -> i128 {
         let Some(found) = ledger.budget(budget) else { return 0 };
         let account = found.current();
         let window = account.window().id;
         let (mut gone, mut held) = (0_i128, 0_u64);
         for (session, holding) in account.holdings() {
             held += holding.used.get();
-            let spending = self.by_holding.get(&(budget, window, session)).copied().unwrap_or_default();
+            let key = (budget, window, session);
+            let spending = self.by_holding.get(&key).copied().unwrap_or_default();
+            let recorded = spending.billed + spending.in_flight + spending.assumed;
+            let in_wallet = taken.get(&key).copied().unwrap_or(0);
             let served: u64 = holding.served.values().map(|amount| amount.get()).sum();
-            gone +=
-                i128::from((spending.billed + spending.in_flight + spending.assumed).max(holding.used.get()));
-            gone += i128::from(served);
+            gone += i128::from(recorded.max(in_wallet).max(holding.used.get()) + served);
         }
         // Refunds can make this negative.
         let closed = i128::from(account.used().get()) - i128::from(held);
@@ -88,6 +94,22 @@ impl Wait {
             self.budgets.extend(new);
         }
     }
+}
+
+/// Returns the amounts that these wallets have spent, reserved or designated.
+///
+/// The checker records a reservation only once its request has it. Before that, the request may hold it while
+/// it queues for another budget, or waits for a lease or the journal. A leaked reservation fails I5 or I6.
+fn taken_from(wallets: impl Iterator<Item = Arc<Wallet>>) -> BTreeMap<HoldingKey, u64> {
+    let mut taken = BTreeMap::new();
+    for wallet in wallets {
+        for account in wallet.accounts() {
+            let kept = account.granted().saturating_sub(account.statement().returned);
+            let key = (account.budget(), account.window().id, wallet.session());
+            taken.insert(key, kept.saturating_sub(account.free()).get());
+        }
+    }
+    taken
 }
 
 /// Returns the part of `unreserved` that remains after each other last call takes all that it needs, or

@@ -226,13 +226,9 @@ impl World {
 
     pub(crate) fn sample_unreserved(&self) {
         if let Some(furthest) = self.furthest() {
-            let mut held: BTreeMap<BudgetId, u64> = BTreeMap::new();
             let wallets = self.all_alive().into_iter().filter_map(|alive| alive.funds.wallet());
-            for (budget, _, amount) in wallets.flat_map(|wallet| wallet.held_by_queue()) {
-                *held.entry(budget).or_default() += amount.get();
-            }
             let ledger = furthest.replica.state().ledger.read();
-            self.checker.lock().sample_unreserved(&ledger, &held, self.at());
+            self.checker.lock().sample_unreserved(&ledger, wallets, self.at());
         }
     }
 
