@@ -17,7 +17,9 @@ use super::mutation::Mutation;
 
 /// What no ideal log shows: how nodes agree, and what they say before their disks hold it.
 pub(super) fn of_the_cluster() -> impl Iterator<Item = &'static Mutation> {
-    consensus::MUTATIONS.iter().chain(jobs::OF_THE_CLUSTER).chain(outages::MUTATIONS)
+    [consensus::MUTATIONS, jobs::OF_THE_CLUSTER, outages::MUTATIONS, rounds::OF_THE_CLUSTER]
+        .into_iter()
+        .flatten()
 }
 
 /// The seeds that last caught the cluster's mutations. A stale entry only costs a search.
@@ -36,6 +38,7 @@ const SEEDS: &[(&str, u64)] = &[
     ("no-wait-for-grant", 0),
     ("stale-lease-after-wait", 1),
     ("stale-key-after-wait", 6),
+    ("unused-grant-hidden", 0),
 ];
 
 /// The same for the protocol's mutations that the usual search is too short for.

@@ -9,6 +9,12 @@ const WALLET_ACCOUNT: &str = "crates/wallet/src/window_account.rs";
 const DENY_REQUESTS: &str = "crates/wallet/src/wallet/deny_queued_requests.rs";
 const LEDGER_SYNC: &str = "crates/wallet/src/wallet/ledger_sync.rs";
 
+const KEEP_UNUSED_GRANT: &[Edit] = &[Edit {
+    file: WALLET_ACCOUNT,
+    right: "filter(|(id, _)| waits(*id)));\n                balances.recall = Some(recall);\n                balances.return_unused();",
+    wrong: "filter(|(id, _)| waits(*id)));\n                balances.recall = Some(recall);",
+}];
+
 pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "no-barrier",
@@ -136,11 +142,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "answer-without-return",
         why: "a holder that acknowledges a round but keeps its unused grant hides that grant from the round",
-        edits: &[Edit {
-            file: WALLET_ACCOUNT,
-            right: "filter(|(id, _)| waits(*id)));\n                balances.recall = Some(recall);\n                balances.return_unused();",
-            wrong: "filter(|(id, _)| waits(*id)));\n                balances.recall = Some(recall);",
-        }],
+        edits: KEEP_UNUSED_GRANT,
         breaks: &["G2"],
     },
     Mutation {
@@ -236,3 +238,11 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         breaks: &["L3"],
     },
 ];
+
+/// The cluster simulator has its own check of G2, which reads reservations from the wallets.
+pub(super) const OF_THE_CLUSTER: &[Mutation] = &[Mutation {
+    name: "unused-grant-hidden",
+    why: "a grant that a wallet keeps without a reservation is unreserved",
+    edits: KEEP_UNUSED_GRANT,
+    breaks: &["G2"],
+}];
