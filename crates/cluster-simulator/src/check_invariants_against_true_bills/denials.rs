@@ -99,7 +99,11 @@ impl Wait {
 /// Returns the amounts that these wallets have spent, reserved or designated.
 ///
 /// The checker records a reservation only once its request has it. Before that, the request may hold it while
-/// it queues for another budget, or waits for a lease or the journal. A leaked reservation fails I5 or I6.
+/// it queues for another budget, or waits for a lease or the journal.
+///
+/// A wallet that overstates these amounts can thus hide a false denial. The protocol simulator keeps its own
+/// record of them. Here, a leak fails I5 or I6 only if it lasts to the end, without a crash, in a budget that
+/// does not refill.
 fn taken_from(wallets: impl Iterator<Item = Arc<Wallet>>) -> BTreeMap<HoldingKey, u64> {
     let mut taken = BTreeMap::new();
     for wallet in wallets {
