@@ -221,6 +221,26 @@ fn media_and_unknown_content_are_bounded_by_the_context_window() {
 }
 
 #[test]
+fn a_role_cannot_hide_the_type_of_an_item() {
+    let prompt = |mut item: Value| {
+        item["role"] = json!("user");
+        native(ClientApi::Responses, &json!({"input": [item]})).prompt()
+    };
+    for item in [
+        json!({"type": "input_file", "file_url": "https://example.com/book.pdf"}),
+        json!({"type": "input_image", "image_url": "https://example.com/cat.png"}),
+        json!({"type": "input_audio", "content": "Hello"}),
+        json!({"type": "file", "content": "Hello"}),
+        json!({"type": "image_generation_call", "result": "AAAA"}),
+    ] {
+        assert!(prompt(item.clone()) >= CONTEXT, "{item}");
+    }
+    for kind in [json!("message"), json!("input_text"), json!(""), Value::Null] {
+        assert!(prompt(json!({"type": kind, "content": "Hello"})) < 1_000, "{kind}");
+    }
+}
+
+#[test]
 fn audio_of_any_api_takes_the_models_own_bound_and_not_its_bytes() {
     let media = MediaBounds { audio: Some(Tokens::new(3_000)), ..MediaBounds::default() };
     let model = ModelBounds { media, ..model() };

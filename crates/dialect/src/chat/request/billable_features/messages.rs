@@ -39,8 +39,9 @@ const TEXT_TYPES: &[&str] = &[
     "tool_use",
 ];
 
-/// Types whose `content` or `output` holds further parts.
+/// Types whose `content`, `output` or `tools` holds further parts.
 const CONTAINER_TYPES: &[&str] = &[
+    "additional_tools",
     "computer_call_output",
     "custom_tool_call_output",
     "function_call_output",
@@ -48,6 +49,7 @@ const CONTAINER_TYPES: &[&str] = &[
     "message",
     "search_result",
     "tool_result",
+    "tool_search_output",
 ];
 
 /// Fields of a Gemini part that hold only text or describe the part.
@@ -75,11 +77,26 @@ impl Scan<'_> {
     pub(super) fn messages(&mut self, messages: Node<'_>) {
         for message in messages.items() {
             self.found.messages = self.found.messages.saturating_add(1);
-            if self.api == ClientApi::Responses && message.is_object() && message.get("role").is_none() {
-                self.part(message);
+            if self.api == ClientApi::Responses && message.is_object() {
+                self.item(message);
             } else {
                 self.contents_of(message);
             }
+        }
+    }
+
+    /// Scans an input item of the Responses API.
+    fn item(&mut self, item: Node<'_>) {
+        let fits_a_message =
+            |kind: &str| kind.is_empty() || CONTAINER_TYPES.contains(&kind) || TEXT_TYPES.contains(&kind);
+        if item.get("role").is_none() {
+            self.part(item);
+        } else if item.all("type").all(|kind| kind.text().is_some_and(|kind| fits_a_message(&kind))) {
+            self.contents_of(item);
+        } else {
+            // One provider may read it by its type, and another as a message.
+            self.part(item);
+            self.found.has_opaque_content = true;
         }
     }
 
@@ -105,7 +122,6 @@ impl Scan<'_> {
         match &*part.text_at("type").unwrap_or_default() {
             kind if TEXT_TYPES.contains(&kind) => {}
             kind if CONTAINER_TYPES.contains(&kind) => self.contents_of(part),
-            "additional_tools" | "tool_search_output" => self.contents_of(part),
             "image" | "image_url" | "input_image" | "computer_screenshot" => {
                 // Some providers fetch any URL and bill the content by its actual type.
                 let in_source = part.all("source").flat_map(|source| source.all("url"));
