@@ -238,6 +238,20 @@ fn a_role_cannot_hide_the_type_of_an_item() {
     for kind in [json!("message"), json!("input_text"), json!(""), Value::Null] {
         assert!(prompt(json!({"type": kind, "content": "Hello"})) < 1_000, "{kind}");
     }
+    let twice =
+        r#"{"model":"m","input":[{"type":"text","role":"user","role":"user","content":[{"type":"file"}]}]}"#;
+    assert!(native_bytes(ClientApi::Responses, Dialect::OpenAi, twice.to_owned()).prompt() >= CONTEXT);
+}
+
+#[test]
+fn an_item_with_a_role_and_a_type_cannot_hide_a_tool() {
+    let tool = json!({"type": "image_generation"});
+    for (kind, tools) in
+        [("new", json!([tool])), ("configuration_update", json!({"add": [{"definition": tool}]}))]
+    {
+        let fields = json!({"input": [{"type": kind, "role": "developer", "tools": tools}]});
+        assert_eq!(native(ClientApi::Responses, &fields).refusal().1, "input.tools[type=image_generation]");
+    }
 }
 
 #[test]

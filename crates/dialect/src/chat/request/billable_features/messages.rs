@@ -85,18 +85,19 @@ impl Scan<'_> {
         }
     }
 
-    /// Scans an input item of the Responses API.
+    /// Scans an input item of the Responses API. If it has a role, one provider may read it as a message, and
+    /// another by its type.
     fn item(&mut self, item: Node<'_>) {
-        let fits_a_message =
-            |kind: &str| kind.is_empty() || CONTAINER_TYPES.contains(&kind) || TEXT_TYPES.contains(&kind);
-        if item.get("role").is_none() {
-            self.part(item);
-        } else if item.all("type").all(|kind| kind.text().is_some_and(|kind| fits_a_message(&kind))) {
-            self.contents_of(item);
-        } else {
-            // One provider may read it by its type, and another as a message.
-            self.part(item);
-            self.found.has_opaque_content = true;
+        if item.all("role").next().is_none() {
+            return self.part(item);
+        }
+        self.contents_of(item);
+        for kind in item.all("type") {
+            match &*kind.text().unwrap_or_default() {
+                kind if kind.is_empty() || CONTAINER_TYPES.contains(&kind) || TEXT_TYPES.contains(&kind) => {}
+                "compaction_trigger" | "configuration_update" => self.part(item),
+                _ => (self.found.has_opaque_content, self.found.has_linked_media) = (true, true),
+            }
         }
     }
 
