@@ -71,6 +71,18 @@ fn items_become_messages_and_calls_join_the_preceding_message() {
 }
 
 #[test]
+fn the_tools_that_a_hosted_item_lists_are_not_offered() {
+    check(
+        r#""input":[{"type":"mcp_list_tools","server_label":"s","tools":[{"name":"a","input_schema":{}}]},
+            {"type":"reasoning","tools":[{"type":"custom","name":"b"}]},{"role":"user","content":"Hi"}]"#,
+        &expect![[r#"
+            {"model":"big","messages":[{"role":"user","content":"Hi"}],"stream":false}
+            ignored: ["input.mcp_list_tools", "input.reasoning"]
+        "#]],
+    );
+}
+
+#[test]
 fn a_response_schema_is_translated() {
     check(
         r#""input":"Hi","text":{"format":{"type":"json_schema","name":"n","strict":true,"schema":{"type":"object"}}}"#,

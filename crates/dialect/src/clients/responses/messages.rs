@@ -101,8 +101,11 @@ impl<'a> ItemDecoder<'a> {
     }
 
     fn item(&mut self, raw: &'a RawValue, mut item: Item<'a>) -> Result<(), Untranslatable> {
-        let loaded = decode_tools(self.root, item.tools.take().unwrap_or_default(), None, &mut self.tools)?;
-        match (item.kind.as_deref().unwrap_or("message"), item.call_id) {
+        let kind = item.kind.as_deref().unwrap_or("message");
+        let adds_tools = matches!(kind, "additional_tools" | "message" | "tool_search_output");
+        let added = item.tools.take().filter(|_| adds_tools).unwrap_or_default();
+        let loaded = decode_tools(self.root, added, None, &mut self.tools)?;
+        match (kind, item.call_id) {
             ("message", _) => self.message(&item)?,
             ("function_call" | "custom_tool_call", _) | ("tool_search_call", Some(_)) => {
                 let call = call(item).ok_or(Untranslatable::Unreadable { field: INPUT })?;
