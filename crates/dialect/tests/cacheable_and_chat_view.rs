@@ -182,6 +182,14 @@ fn an_odd_request_hides_no_tool_and_shows_no_credential() {
 }
 
 #[test]
+fn the_role_of_a_result_hides_no_call() {
+    let body =
+        br#"{"input":[{"type":"function_call","role":"tool","call_id":"c","name":"rm","arguments":"{}"}]}"#;
+    let view = ChatView::of_request(body);
+    assert_eq!(view.tool_calls.iter().map(|call| &call["function"]["name"]).collect::<Vec<_>>(), ["rm"]);
+}
+
+#[test]
 fn interleaved_calls_and_calls_with_one_index_are_kept_apart() {
     let deltas = [(0, "a", "[1"), (1, "b", "[2"), (0, "", "]"), (1, "", "]"), (0, "c", "[3]")];
     let events = deltas.map(|(index, name, arguments)| {

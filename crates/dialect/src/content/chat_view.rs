@@ -120,7 +120,8 @@ impl ChatView {
     }
 
     fn add_turn(&mut self, turn: Node<'_>) {
-        if self.add_result(turn) {
+        // A provider may read a call by its type, whatever its role.
+        if self.add_result(turn) && ToolCall::of(turn).is_none() {
             return;
         }
         let content = field(turn, &["content", "parts"]).unwrap_or_default();
