@@ -18,10 +18,10 @@ use tokio_util::sync::CancellationToken;
 const CONCURRENT_MAX: usize = 2;
 /// The largest body that is counted: a million tokens of prose. The worst case takes about 60 ms per MiB.
 const BODY_BYTES_MAX: usize = 4 << 20;
-/// The longest wait for a permit. After it, the request queues with its bound by bytes.
+/// The longest wait for a permit. After it, a long prompt queues with its bound by bytes.
 const PERMIT_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// The largest body that is counted inline, for a request that may not wait. It takes about 0.2 ms.
+/// The largest body that is counted inline, for a request that cannot wait for a permit. It takes about 0.2 ms.
 const INLINE_BYTES_MAX: usize = 4 << 10;
 
 /// The limit on waiting for a count. Counting and queueing for budget share one timeout.
@@ -87,11 +87,13 @@ impl TokenCounter {
         encoding: Encoding,
     ) -> Option<Tokens> {
         self.load(encoding).await;
+        let permit = tokio::time::timeout(PERMIT_TIMEOUT, Arc::clone(&self.permits).acquire_owned());
+        let Ok(Ok(permit)) = permit.await else {
+            // On a busy machine, a burst of short prompts waits for threads rather than for counting.
+            let is_short = inference.client_len() <= INLINE_BYTES_MAX;
+            return is_short.then(|| inference.prompt_counted(&model.spec, encoding))?.ok();
+        };
         let (inference, model) = (inference.clone(), Arc::clone(model));
-        let permit = tokio::time::timeout(PERMIT_TIMEOUT, Arc::clone(&self.permits).acquire_owned())
-            .await
-            .ok()?
-            .ok()?;
         let counting = tokio::task::spawn_blocking(move || {
             // Held until the count finishes, even if the request is cancelled.
             let _permit = permit;
@@ -202,12 +204,20 @@ mod tests {
         let counting = TokenCounter::new();
         counting.load(Encoding::O200kBase).await;
         let permits = counting.permits.acquire_many(2).await.unwrap();
+        let long = "x".repeat(INLINE_BYTES_MAX);
         for (timeout_ms, waits_ms) in [(2_000, 500), (300, 300), (0, 0)] {
             let limit = Duration::from_millis(waits_ms + 1);
-            let counted = tokio::time::timeout(limit, count_within(&counting, timeout_ms, "hello")).await;
+            let counted = tokio::time::timeout(limit, count_within(&counting, timeout_ms, &long)).await;
             assert_eq!(counted, Ok(None), "with a timeout of {timeout_ms} ms");
         }
         drop(permits);
+        assert!(count_within(&counting, 2_000, &long).await.is_some());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_short_prompt_is_counted_even_if_no_permit_becomes_free() {
+        let counting = TokenCounter::new();
+        let _permits = counting.permits.acquire_many(2).await.unwrap();
         assert_eq!(count_within(&counting, 2_000, "hello").await, Some(17));
     }
 
