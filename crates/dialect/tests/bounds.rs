@@ -4,6 +4,7 @@ use bytes::Bytes;
 use quorate_dialect::chat::{
     BoundOptions, ChatRequest, MediaBounds, ModelBounds, OutputLimitField, Rewrite, Unbounded, UsageBound,
 };
+use quorate_dialect::internal::OpenWork;
 use quorate_dialect::{
     BillingRules, ClientApi, Dialect, NativeRequest, Untranslatable, UpstreamBody, UrlParams, Vendor,
 };
@@ -231,6 +232,7 @@ fn a_role_cannot_hide_the_type_of_an_item() {
         json!({"type": "input_image", "image_url": "https://example.com/cat.png"}),
         json!({"type": "input_audio", "content": "Hello"}),
         json!({"type": "file", "content": "Hello"}),
+        json!({"type": "file", "content": [{"type": "input_file", "file_data": "A".repeat(1_000)}]}),
         json!({"type": "image_generation_call", "result": "AAAA"}),
     ] {
         assert!(prompt(item.clone()) >= CONTEXT, "{item}");
@@ -241,6 +243,15 @@ fn a_role_cannot_hide_the_type_of_an_item() {
     let twice =
         r#"{"model":"m","input":[{"type":"text","role":"user","role":"user","content":[{"type":"file"}]}]}"#;
     assert!(native_bytes(ClientApi::Responses, Dialect::OpenAi, twice.to_owned()).prompt() >= CONTEXT);
+}
+
+#[test]
+fn a_role_cannot_hide_the_pages_of_a_file() {
+    let pages = |role: Value| {
+        let item = json!({"type": "input_file", "role": role, "file_url": "https://example.com/book.pdf"});
+        OpenWork(&native(ClientApi::Responses, &json!({"input": [item]})).request).pages()
+    };
+    assert!(pages(json!("user")) > pages(Value::Null), "it has the file's pages, and those of a message");
 }
 
 #[test]

@@ -91,13 +91,19 @@ impl Scan<'_> {
         if item.all("role").next().is_none() {
             return self.part(item);
         }
+        let fits_a_message =
+            |kind: &str| kind.is_empty() || CONTAINER_TYPES.contains(&kind) || TEXT_TYPES.contains(&kind);
+        if item.all("type").all(|kind| fits_a_message(&kind.text().unwrap_or_default())) {
+            return self.contents_of(item);
+        }
+        self.found.has_opaque_content = true;
+        let n_earlier = self.found.media_spans.len();
+        self.part(item);
+        let n_by_type = self.found.media_spans.len();
         self.contents_of(item);
-        for kind in item.all("type") {
-            match &*kind.text().unwrap_or_default() {
-                kind if kind.is_empty() || CONTAINER_TYPES.contains(&kind) || TEXT_TYPES.contains(&kind) => {}
-                "compaction_trigger" | "configuration_update" => self.part(item),
-                _ => (self.found.has_opaque_content, self.found.has_linked_media) = (true, true),
-            }
+        if n_by_type > n_earlier {
+            // Spans must not overlap.
+            self.found.media_spans.truncate(n_by_type);
         }
     }
 
