@@ -1,6 +1,6 @@
 //! Counts the tokens of prompts whose bound by bytes no local grant covers (docs/adr/0014-exact-prompts.md).
 //!
-//! A megabyte of prompt takes tens of milliseconds. Counting therefore runs on blocking threads, with a
+//! A megabyte of prompt takes tens of milliseconds. Long prompts are therefore counted on blocking threads, with a
 //! concurrency limit that leaves cores free to serve requests.
 
 use crate::request::Inference;
@@ -14,14 +14,14 @@ use std::time::Duration;
 use tokio::sync::{OnceCell, Semaphore};
 use tokio_util::sync::CancellationToken;
 
-/// The most prompts that are counted concurrently.
+/// The most long prompts that are counted concurrently.
 const CONCURRENT_MAX: usize = 2;
 /// The largest body that is counted: a million tokens of prose. The worst case takes about 60 ms per MiB.
 const BODY_BYTES_MAX: usize = 4 << 20;
 /// The longest wait for a permit. After it, a long prompt queues with its bound by bytes.
 const PERMIT_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// The largest body that is counted inline, for a request that cannot wait for a permit. It takes about 0.2 ms.
+/// The largest body that is counted on the request's own thread, without a permit. It takes about 0.2 ms.
 const INLINE_BYTES_MAX: usize = 4 << 10;
 
 /// The limit on waiting for a count. Counting and queueing for budget share one timeout.
@@ -63,21 +63,23 @@ impl TokenCounter {
         if inference.client_len() > BODY_BYTES_MAX {
             return None;
         }
-        let counted = if limit.timeout.is_zero() {
-            self.count_inline(inference, model, encoding)
+        let is_short = inference.client_len() <= INLINE_BYTES_MAX;
+        let count = async {
+            self.load(encoding).await;
+            if is_short {
+                inference.prompt_counted(&model.spec, encoding).ok()
+            } else {
+                self.count_blocking(inference, model, encoding).await
+            }
+        };
+        let counted = if is_short && self.loaded(encoding).initialized() {
+            count.await
+        } else if limit.timeout.is_zero() {
+            None
         } else {
-            limit.wait_for(self.count_blocking(inference, model, encoding)).await
+            limit.wait_for(count).await
         };
         counted.inspect(|_| metrics.prompt_counted())
-    }
-
-    /// Counts a short prompt on the current thread, if that needs no waiting.
-    fn count_inline(&self, inference: &Inference, model: &Model, encoding: Encoding) -> Option<Tokens> {
-        if inference.client_len() > INLINE_BYTES_MAX || !self.loaded(encoding).initialized() {
-            return None;
-        }
-        let _permit = self.permits.try_acquire().ok()?;
-        inference.prompt_counted(&model.spec, encoding).ok()
     }
 
     async fn count_blocking(
@@ -86,14 +88,11 @@ impl TokenCounter {
         model: &Arc<Model>,
         encoding: Encoding,
     ) -> Option<Tokens> {
-        self.load(encoding).await;
-        let permit = tokio::time::timeout(PERMIT_TIMEOUT, Arc::clone(&self.permits).acquire_owned());
-        let Ok(Ok(permit)) = permit.await else {
-            // On a busy machine, a burst of short prompts waits for threads rather than for counting.
-            let is_short = inference.client_len() <= INLINE_BYTES_MAX;
-            return is_short.then(|| inference.prompt_counted(&model.spec, encoding))?.ok();
-        };
         let (inference, model) = (inference.clone(), Arc::clone(model));
+        let permit = tokio::time::timeout(PERMIT_TIMEOUT, Arc::clone(&self.permits).acquire_owned())
+            .await
+            .ok()?
+            .ok()?;
         let counting = tokio::task::spawn_blocking(move || {
             // Held until the count finishes, even if the request is cancelled.
             let _permit = permit;
@@ -218,7 +217,9 @@ mod tests {
     async fn a_short_prompt_is_counted_even_if_no_permit_becomes_free() {
         let counting = TokenCounter::new();
         let _permits = counting.permits.acquire_many(2).await.unwrap();
-        assert_eq!(count_within(&counting, 2_000, "hello").await, Some(17));
+        for timeout_ms in [60_000, 300, 0] {
+            assert_eq!(count_within(&counting, timeout_ms, "hello").await, Some(17), "{timeout_ms} ms");
+        }
     }
 
     #[tokio::test]
